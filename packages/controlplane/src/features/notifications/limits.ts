@@ -3,6 +3,8 @@
 /** How long a problem must have been present before it is reported. An election or a retried check is shorter. */
 export const CRITICAL_AFTER_MS = 10_000;
 export const WARNING_AFTER_MS = 30_000;
+/** The traffic shows only after up to 20 s which sites fail with a pool, and they belong into the same message. */
+export const POOL_DOWN_AFTER_MS = 25_000;
 /** How long a problem must have been absent before its end is reported. */
 export const ENDED_AFTER_MS = 20_000;
 /** A problem that returns within this time of its end is flapping. It must then stay away for as long. */

@@ -7,6 +7,7 @@ import { logWith, problem, warning } from './testing/problems.ts';
 
 const SITE = problem('site-failing:shop', { causeId: 'pool-down:api' });
 const POOL = problem('pool-down:api', { causeId: 'backend-down:b1' });
+const OVERLOAD = problem('pool-overloaded:api');
 const BACKEND = warning('backend-down:b1');
 
 function leader() {
@@ -34,7 +35,8 @@ function leader() {
 }
 
 it.each([
-  [POOL, 10],
+  [OVERLOAD, 10],
+  [POOL, 25],
   [BACKEND, 30],
 ])('reports a problem once after its delay, and its end after 20 s (%#)', (item, seconds) => {
   const { run } = leader();
@@ -48,53 +50,62 @@ it.each([
 it('reports neither planned work nor short problems that are far apart', () => {
   const { run } = leader();
   expect(run(100, [problem('node-drained:n1', { severity: 'planned' })])).toEqual([]);
-  for (let round = 0; round < 5; round++) expect([...run(8, [POOL]), ...run(25, [])]).toEqual([]);
+  for (let round = 0; round < 5; round++) expect([...run(8, [OVERLOAD]), ...run(25, [])]).toEqual([]);
 });
 
 it('reports a problem that has short gaps', () => {
   const { run } = leader();
-  expect(Array.from({ length: 10 }, () => [...run(6, [POOL]), ...run(3, [])]).flat()).toEqual(['+api']);
+  expect(Array.from({ length: 10 }, () => [...run(6, [OVERLOAD]), ...run(3, [])]).flat()).toEqual(['+api']);
 });
 
 it('sends few messages about a problem that keeps returning', () => {
   const { run } = leader();
-  const messages = Array.from({ length: 20 }, () => [...run(15, [POOL]), ...run(45, [])]).flat();
+  const messages = Array.from({ length: 20 }, () => [...run(15, [OVERLOAD]), ...run(45, [])]).flat();
   expect(messages).toEqual(['+api', '-api', '+api']);
   expect(run(300, [])).toEqual(['-api']);
 });
 
 it('ends nothing while the list is incomplete, also under a new leader', () => {
   const { run, elect } = leader();
-  expect(run(15, [POOL], false)).toEqual(['+api']);
+  expect(run(15, [OVERLOAD], false)).toEqual(['+api']);
   expect(run(100, [], false)).toEqual([]);
   elect();
   expect(run(100, [], false)).toEqual([]);
   expect(run(15, [])).toEqual([]);
-  expect(run(60, [POOL])).toEqual([]);
+  expect(run(60, [OVERLOAD])).toEqual([]);
 });
 
 it('reports each time that a warning becomes critical, but not the reverse', () => {
   const { run } = leader();
-  const eased = { ...POOL, severity: 'warning' } as const;
+  const eased = { ...OVERLOAD, severity: 'warning' } as const;
   expect(run(40, [eased])).toEqual(['+api']);
-  expect([...run(3, [POOL]), ...run(30, [eased])]).toEqual([]);
-  expect(run(15, [POOL])).toEqual(['+api']);
+  expect([...run(3, [OVERLOAD]), ...run(30, [eased])]).toEqual([]);
+  expect(run(15, [OVERLOAD])).toEqual(['+api']);
   expect(run(30, [eased])).toEqual([]);
-  expect(run(15, [POOL])).toEqual(['+api']);
+  expect(run(15, [OVERLOAD])).toEqual(['+api']);
 });
 
 it('puts a cause and its effects into one message, although they begin and end at different times', () => {
   const { run } = leader();
   const other = warning('disk-full:n1');
-  expect([...run(10, [BACKEND, other]), ...run(7, [POOL, BACKEND, other])]).toEqual([]);
-  expect(run(5, [SITE, POOL, BACKEND, other])).toEqual(['+shop +api +b1']);
-  expect(run(30, [SITE, POOL, BACKEND, other])).toEqual(['+n1']);
-  expect([...run(12, [SITE, other]), ...run(60, [other])]).toEqual(['-shop -api -b1']);
+  // The health checks notice a dead pool long before the traffic shows that its site fails.
+  expect([...run(1, [BACKEND]), ...run(18, [POOL, BACKEND])]).toEqual([]);
+  expect(run(10, [SITE, POOL, BACKEND])).toEqual(['+shop +api +b1']);
+  expect(run(35, [SITE, POOL, BACKEND, other])).toEqual(['+n1']);
+  // The site is listed until it has served enough requests, and meanwhile has no cause.
+  const recovering = { ...SITE, causeId: null };
+  expect([...run(22, [recovering, other]), ...run(60, [other])]).toEqual(['-shop -api -b1']);
+});
+
+it('reports the end of a cause although its effect stays', () => {
+  const { run } = leader();
+  expect(run(30, [SITE, POOL])).toEqual(['+shop +api']);
+  expect(run(45, [{ ...SITE, causeId: null }])).toEqual(['-api']);
 });
 
 it('puts unrelated problems that begin together into one message', () => {
   const { run } = leader();
-  expect([...run(3, [POOL]), ...run(60, [POOL, warning('node-down:n2')])]).toEqual(['+api +n2']);
+  expect([...run(3, [OVERLOAD]), ...run(60, [OVERLOAD, warning('node-down:n2')])]).toEqual(['+api +n2']);
 });
 
 it('reports a critical problem although warnings fill the table, and bounds the message', () => {
@@ -102,5 +113,5 @@ it('reports a critical problem although warnings fill the table, and bounds the 
   const many = Array.from({ length: 1_000 }, (_, at) => warning(`backend-down:b${at}`, { summary: 'x'.repeat(5_000) }));
   expect(run(40, many)).toHaveLength(1);
   expect(queueOf(log.state, 'hook')[0]).toMatchObject({ problems: { length: 30 }, omittedCount: 170 });
-  expect(run(15, [problem('pool-down:db'), ...many])).toEqual(['+db']);
+  expect(run(15, [problem('pool-overloaded:db'), ...many])).toEqual(['+db']);
 });

@@ -8,6 +8,7 @@ import {
   CRITICAL_AFTER_MS,
   ENDED_AFTER_MS,
   FLAPPING_MS,
+  POOL_DOWN_AFTER_MS,
   STEP_MAX_MS,
   TOGETHER_MS,
   WARNING_AFTER_MS,
@@ -35,6 +36,8 @@ interface Track {
   readonly id: string;
   /** The latest version of the problem. */
   problem: Problem;
+  /** The latest cause that it had. An effect outlasts its cause for a moment, and still belongs to it. */
+  causeId: string | null;
   isPresent: boolean;
   /** When this planner first saw it. */
   readonly beganMs: number;
@@ -88,7 +91,7 @@ export class Planner {
     for (const [id, problem] of [...present, ...recorded.entries()]) {
       if (this.#tracks.has(id)) continue;
       const times = { presentMs: 0, criticalMs: 0, absentMs: 0, calmMs: 0, lastSeenWallMs: wallMs };
-      this.#tracks.set(id, { id, problem, isPresent: false, beganMs: nowMs, ...times });
+      this.#tracks.set(id, { id, problem, causeId: problem.causeId, isPresent: false, beganMs: nowMs, ...times });
     }
     for (const [id, track] of this.#tracks) {
       advance(track, present.get(id), { stepMs, isComplete, wallMs });
@@ -111,7 +114,8 @@ export class Planner {
       const known = recorded.get(track.id);
       const isCritical = track.problem.severity === 'critical';
       if (!track.isPresent || (known !== undefined && (known.severity === 'critical' || !isCritical))) return [];
-      const isCriticalDue = isCritical && track.criticalMs >= CRITICAL_AFTER_MS;
+      const criticalAfterMs = track.problem.code === 'pool-down' ? POOL_DOWN_AFTER_MS : CRITICAL_AFTER_MS;
+      const isCriticalDue = isCritical && track.criticalMs >= criticalAfterMs;
       const isDue = isCriticalDue || (known === undefined && track.presentMs >= WARNING_AFTER_MS);
       return { track, isDue, lastedMs: known === undefined ? track.presentMs : track.criticalMs };
     });
@@ -130,7 +134,7 @@ export class Planner {
   #ended(recorded: readonly Track[]): Track[] {
     const absent = recorded.filter(({ isPresent }) => !isPresent);
     const overdueMs = ({ id, absentMs }: Track): number => absentMs - this.#holdMs(id);
-    const awaited = new Set(absent.filter((track) => overdueMs(track) < -TOGETHER_MS).map((t) => this.#rootOf(t)));
+    const awaited = new Set(recorded.filter((track) => overdueMs(track) < -TOGETHER_MS).map((t) => this.#rootOf(t)));
     const ready = absent.filter(
       (track) => overdueMs(track) >= (awaited.has(this.#rootOf(track)) ? ENDED_AFTER_MS : -TOGETHER_MS),
     );
@@ -138,13 +142,13 @@ export class Planner {
   }
 
   /** The id of the problem at the end of the chain of causes. */
-  #rootOf({ id, problem }: Track): string {
-    const chain = [id];
-    for (let { causeId } = problem; causeId !== null && !chain.includes(causeId); ) {
+  #rootOf(track: Track): string {
+    const chain = [track.id];
+    for (let { causeId } = track; causeId !== null && !chain.includes(causeId); ) {
       chain.push(causeId);
-      causeId = this.#tracks.get(causeId)?.problem.causeId ?? null;
+      causeId = this.#tracks.get(causeId)?.causeId ?? null;
     }
-    return chain.at(-1) ?? id;
+    return chain.at(-1) ?? track.id;
   }
 }
 
@@ -158,6 +162,7 @@ function advance(
     if (track.isPresent) track.presentMs += stepMs;
     if (track.isPresent && problem.severity === 'critical') track.criticalMs += stepMs;
     track.problem = problem;
+    track.causeId = problem.causeId ?? track.causeId;
     track.absentMs = 0;
     track.lastSeenWallMs = wallMs;
   } else if (isComplete && !track.isPresent) track.absentMs += stepMs;
