@@ -49,8 +49,6 @@ const PATH_MAX_CHARS = 256;
 /** A segment with a digit is most likely an ID, unless it is the version of an API. */
 const ID_SEGMENT = /^(?!v\d$).*\d/;
 
-export const isIdSegment = (segment: string): boolean => ID_SEGMENT.test(segment);
-
 /** The order in the queue. */
 export const RANK = {
   light: 0,
@@ -76,7 +74,7 @@ export function cellsOf({ pool, client, host, path }: FlowNames): Cells {
   const segments = path
     .slice(1, PATH_MAX_CHARS)
     .split('/', PATH_MAX_SEGMENTS_COUNT)
-    .map((segment) => (isIdSegment(segment) ? '' : segment));
+    .map((segment) => (ID_SEGMENT.test(segment) ? '' : segment));
   const pattern = segments.join('/');
   return [
     cell(ALL, ''),

@@ -62,6 +62,18 @@ test('counts exactly at a low rate, and groups IDs, long paths and IPv6 networks
   expect(blog.busiestPaths.map(({ path }) => path)).toEqual([`/${'x'.repeat(99)}…`, `${'/a'.repeat(8)}/…`]);
 });
 
+test('replaces IDs in a path, but not names that have a digit', () => {
+  const patternOf = (segment: string): string | undefined => {
+    const thread = new Thread();
+    thread.send({ path: `/${segment}` });
+    return thread.busiest.report(null, 1).busiestPaths[0]?.path.slice(1);
+  };
+  const names = ['oauth2', 's3', 'v2', 'v10', 'v1.2', 'v1beta1', '2fa', 'i18n', 'base64', 'intro.mp4', 'oauth2-proxy'];
+  const ids = ['7', '7.jpg', 'page-2', 'user123', 'a1b2c', 'aB3xYz', '550e8400-e29b', `${'k'.repeat(20)}4x`];
+  expect(names.map(patternOf)).toEqual(names);
+  expect(ids.map(patternOf)).toEqual(ids.map(() => '*'));
+});
+
 test('does not mix up hosts that share their tables', () => {
   const thread = new Thread();
   thread.run(3, 100, (at) => ({ host: word(at), clientIp: address(at) }));
