@@ -38,7 +38,8 @@ export function rankBusiest(
   const failing = paths.filter(({ failedCount }) => failedCount > 0);
   return {
     clients: top(clients, limit, [
-      (row) => Math.max(row.requestsPerSecond, row.connectionsPerSecond),
+      // A client can take all workers with a few requests per second, if they are slow.
+      (row) => Math.max(row.requestsPerSecond, row.connectionsPerSecond, row.waitingCount),
       (row) => Math.max(row.requestsCount, row.connectionsCount),
     ]),
     busiestPaths: top(paths, limit, [(row) => row.requestsPerSecond, (row) => row.requestsCount]),
@@ -64,6 +65,7 @@ function addClients(a: BusyClient, b: BusyClient): BusyClient {
     client: a.client,
     requestsCount: a.requestsCount + b.requestsCount,
     requestsPerSecond: a.requestsPerSecond + b.requestsPerSecond,
+    waitingCount: a.waitingCount + b.waitingCount,
     failedCount: a.failedCount + b.failedCount,
     refusedCount: a.refusedCount + b.refusedCount,
     connectionsCount: a.connectionsCount + b.connectionsCount,
@@ -79,6 +81,7 @@ function addPaths(a: BusyPath, b: BusyPath): BusyPath {
     path: a.path,
     requestsCount,
     requestsPerSecond: a.requestsPerSecond + b.requestsPerSecond,
+    waitingCount: a.waitingCount + b.waitingCount,
     failedCount: a.failedCount + b.failedCount,
     failuresPerSecond: a.failuresPerSecond + b.failuresPerSecond,
     failure: (b.failuresPerSecond > a.failuresPerSecond ? b.failure : a.failure) ?? a.failure ?? b.failure,

@@ -5,7 +5,7 @@ import { type Busiest, busiestLines, fittingRowsCount, renderClients, renderPath
 const HOSTILE = '/a\u001b[2J\nb\u009b';
 
 function busiest(rowsCount = 1): Busiest {
-  const requests = { requestsCount: 900, requestsPerSecond: 150, failedCount: 450 };
+  const requests = { requestsCount: 900, requestsPerSecond: 150, waitingCount: 12, failedCount: 450 };
   const connections = { connectionsCount: 8, connectionsPerSecond: 2 };
   const client = { client: '10.0.0.9', ...requests, ...connections, refusedCount: 7, example: `shop${HOSTILE}` };
   const failures = { failuresPerSecond: 75, failure: 'server-error' };
@@ -31,14 +31,25 @@ function busiest(rowsCount = 1): Busiest {
 it('shows the share of each client, what the figures lack, and how to block a client', () => {
   const text = renderClients(busiest(), undefined);
   expect(text).toContain('all hosts: 200 req/s now, 1000 in the last 5 min; counts are estimates\nn3 is not included');
-  expect(text).toMatch(/10\.0\.0\.9 +150 +75 % +900 +450 +7 +2\.0 +shop/);
+  expect(text).toMatch(/10\.0\.0\.9 +150 +75 % +12\.0 +900 +450 +7 +2\.0 +shop/);
   expect(text).toContain('flotilla block ADDRESS --for 1h');
   expect(renderClients({ ...busiest(), isEstimate: false }, 'shop')).not.toMatch(/estimates|CONN/);
 });
 
+it('names the path for which most requests wait below the clients, unless hardly any wait', () => {
+  const [path] = busiest().busiestPaths;
+  const withWaiting = (waitingCount: number): Busiest => ({
+    ...busiest(),
+    busiestPaths: [{ ...path!, waitingCount: 0.5 }],
+    slowestPaths: [{ ...path!, path: '/report', waitingCount }],
+  });
+  expect(renderClients(withWaiting(24), undefined)).toMatch(/wait most for shop\/report \(24\.0 .* top --paths\)/);
+  expect(renderClients(withWaiting(0.9), undefined)).not.toContain('wait most');
+});
+
 it('escapes the paths of clients on every screen', () => {
   const screens = [renderClients(busiest(), 'shop'), renderPaths(busiest(), 'shop'), ...busiestLines(busiest())];
-  expect(screens.map((text) => text.split(String.raw`shop/a\x1b[2J\nb\x9b`).length - 1)).toEqual([1, 3, 1]);
+  expect(screens.map((text) => text.split(String.raw`shop/a\x1b[2J\nb\x9b`).length - 1)).toEqual([2, 3, 1]);
 });
 
 it.each([24, 50])('fits the tables and the footer on a terminal with %i lines', (linesCount) => {

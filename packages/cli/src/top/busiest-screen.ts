@@ -6,7 +6,7 @@ import { colors, type Column, duration, renderList } from '../output/index.ts';
 export type Busiest = ApiResponse<'GET /v1/busiest'>;
 
 /** The lines of the two screens that are not rows of a table. */
-const CLIENTS_OTHER_LINES_COUNT = 9;
+const CLIENTS_OTHER_LINES_COUNT = 10;
 const PATHS_OTHER_LINES_COUNT = 17;
 const PATH_TABLES_COUNT = 3;
 
@@ -25,6 +25,7 @@ export function renderClients(busiest: Busiest, host: string | undefined): strin
     { title: 'client', get: (row) => row.client },
     { title: 'req/s', get: (row) => rate(row.requestsPerSecond) },
     { title: 'share', get: (row) => percent(row.requestsPerSecond, requestsPerSecond) },
+    { title: 'waiting', get: (row) => rate(row.waitingCount) },
     { title: 'requests', get: (row) => row.requestsCount },
     { title: 'failed', get: (row) => row.failedCount },
     { title: 'refused', get: (row) => row.refusedCount },
@@ -36,8 +37,17 @@ export function renderClients(busiest: Busiest, host: string | undefined): strin
     '',
     table(busiest.clients, columns),
     '',
+    ...waitingLines(busiest),
     colors.dim(`To refuse a client on all nodes: ${FLOTILLA} block ADDRESS --for 1h`),
   ].join('\n');
+}
+
+/** An overload leads to the screen of clients, but its cause can be a slow path that many clients request. */
+function waitingLines({ busiestPaths, slowestPaths }: Busiest): string[] {
+  const [path] = [...busiestPaths, ...slowestPaths].sort((a, b) => b.waitingCount - a.waitingCount);
+  if (path === undefined || path.waitingCount < 1) return [];
+  const figures = `${rate(path.waitingCount)} at a time; see ${FLOTILLA} top --paths`;
+  return [`Requests wait most for ${oneLine(urlOf(path))} (${figures})`];
 }
 
 export function renderPaths(busiest: Busiest, host: string | undefined): string {

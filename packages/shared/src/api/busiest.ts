@@ -7,11 +7,13 @@ const requestFields = {
   requestsCount: integer('Requests that ended in `windowMs`.'),
   requestsPerSecond: number('The rate of the last 5 to 10 seconds.'),
 };
+const waitingCount = number('How many requests waited for a response at a time, in the last 5 to 10 seconds.');
 const failedCount = integer('Requests whose outcome is a failure.');
 
 const ClientSchema = object({
   client: string('An IPv4 address or an IPv6 /64. Behind `trustedProxies`, it is the forwarded address.'),
   ...requestFields,
+  waitingCount,
   failedCount,
   refusedCount: integer('Requests that were invalid, or that a rule or limit did not allow.'),
   connectionsCount: integer('New TCP connections, including refused ones. They have no host, so it is 0 with `host`.'),
@@ -23,6 +25,7 @@ const PathSchema = object({
   host: string('In lower case and without the port.'),
   path: string('Without the query. `*` replaces a segment that looks like an ID, and `…` the end of a long path.'),
   ...requestFields,
+  waitingCount,
   failedCount,
   failuresPerSecond: number(),
   failure: nullable(string(), 'The outcome of a recent failure.'),
@@ -37,7 +40,10 @@ export const BusiestSchema = object(
     isEstimate: boolean('True if requests were sampled, or if rare clients or paths were left out of the sums.'),
     missingThreadsCount: integer('Proxy threads that did not report in time.'),
     ...requestFields,
-    clients: array(ClientSchema, 'By their current rate. Half of them are chosen by their count.'),
+    clients: array(
+      ClientSchema,
+      'By their current rate, or by `waitingCount` if that is higher. Half of them are chosen by their count.',
+    ),
     busiestPaths: array(PathSchema, 'By their current rate. Half of them are chosen by their count.'),
     slowestPaths: array(PathSchema, 'By `meanMs`. Half of them are chosen by `slowCount`.'),
     failingPaths: array(PathSchema, 'By `failuresPerSecond`. Half of them are chosen by `failedCount`.'),

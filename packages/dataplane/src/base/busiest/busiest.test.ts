@@ -74,6 +74,20 @@ test('replaces IDs in a path, but not names that have a digit', () => {
   expect(ids.map(patternOf)).toEqual(ids.map(() => '*'));
 });
 
+test('puts a client whose few requests are slow before clients with more requests, until it stops', () => {
+  const thread = new Thread();
+  const visitor = (at: number): Request => ({ clientIp: address(at % 20) });
+  thread.run(20, 100, (at) => (at % 50 === 0 ? { path: '/report', waitMs: 12_000 } : visitor(at)));
+  const { clients, slowestPaths } = mergeBusiest(
+    [thread.busiest.report(null, 30), thread.busiest.report(null, 30)],
+    10,
+  );
+  expect(clients[0]).toMatchObject({ client: '10.0.0.1', waitingCount: expect.closeTo(48, 0) });
+  expect(slowestPaths[0]).toMatchObject({ path: '/report', waitingCount: expect.closeTo(48, 0) });
+  thread.run(11, 100, visitor);
+  expect(thread.busiest.report(null, 30).clients.at(-1)).toMatchObject({ client: '10.0.0.1', waitingCount: 0 });
+});
+
 test('does not mix up hosts that share their tables', () => {
   const thread = new Thread();
   thread.run(3, 100, (at) => ({ host: word(at), clientIp: address(at) }));

@@ -36,6 +36,7 @@ function requestsRow(tally: Tally, nowMs: number): BusyClient {
     client: partsOf(tally.key)[1],
     requestsCount: tally.count,
     requestsPerSecond: tally.perSecond(nowMs),
+    waitingCount: tally.waitingCount(nowMs),
     failedCount: tally.failedCount,
     refusedCount: tally.refusedCount,
     connectionsCount: 0,
@@ -62,6 +63,7 @@ function pathRow(tally: Tally, nowMs: number): BusyPath {
     path,
     requestsCount: tally.count,
     requestsPerSecond: perSecond,
+    waitingCount: tally.waitingCount(nowMs),
     failedCount: tally.failedCount,
     // Failures have their own table, so a tally has either only failures or none.
     failuresPerSecond: tally.failedCount > 0 ? perSecond : 0,

@@ -3,6 +3,7 @@ import { type OutcomeName, TopCounts } from '@flotilla/shared';
 
 /** A rate covers the current step and the previous one. */
 const RATE_STEP_MS = 5_000;
+const ratePeriodMs = (nowMs: number): number => RATE_STEP_MS + (nowMs % RATE_STEP_MS);
 
 /** A recorded request or connection. */
 export interface Sample {
@@ -41,6 +42,8 @@ export class Tally {
   #step = 0;
   #stepCount = 0;
   #previousStepCount = 0;
+  #stepWaitMs = 0;
+  #previousStepWaitMs = 0;
 
   constructor(key: string) {
     this.key = key;
@@ -49,6 +52,7 @@ export class Tally {
   add({ nowMs, weight, waitMs, isSlow, isRefused, failure, pathKey }: Sample): void {
     this.#advance(nowMs);
     this.#stepCount += weight;
+    this.#stepWaitMs += waitMs * weight;
     this.count += weight;
     if (failure !== null) this.failedCount += weight;
     if (isRefused) this.refusedCount += weight;
@@ -61,14 +65,21 @@ export class Tally {
 
   perSecond(nowMs: number): number {
     this.#advance(nowMs);
-    return ((this.#previousStepCount + this.#stepCount) * 1_000) / (RATE_STEP_MS + (nowMs % RATE_STEP_MS));
+    return ((this.#previousStepCount + this.#stepCount) * 1_000) / ratePeriodMs(nowMs);
+  }
+
+  /** The mean number of requests that waited at a time. The whole wait of a request counts when it ends. */
+  waitingCount(nowMs: number): number {
+    this.#advance(nowMs);
+    return (this.#previousStepWaitMs + this.#stepWaitMs) / ratePeriodMs(nowMs);
   }
 
   #advance(nowMs: number): void {
     const step = Math.floor(nowMs / RATE_STEP_MS);
     if (step === this.#step) return;
     this.#previousStepCount = step === this.#step + 1 ? this.#stepCount : 0;
-    this.#stepCount = 0;
+    this.#previousStepWaitMs = step === this.#step + 1 ? this.#stepWaitMs : 0;
+    this.#stepCount = this.#stepWaitMs = 0;
     this.#step = step;
   }
 }
