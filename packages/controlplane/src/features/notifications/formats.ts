@@ -89,14 +89,17 @@ function textOf(notification: Notification, escape: Escape): string {
   return [...parts, ...shown, ...more, `Message ${id}`].join('\n\n');
 }
 
-function problemText({ severity, summary, effect, next }: Problem): string {
-  return `${severity.toUpperCase()}: ${summary} ${effect}\nNext: ${next}`;
+/** A message can arrive hours late, so the time at which it is received says nothing. */
+const timeText = (iso: string): string => iso.replace(/\.\d+Z$/, 'Z');
+
+function problemText({ severity, summary, effect, since, next }: Problem): string {
+  return `${severity.toUpperCase()}: ${summary} ${effect}\nSince: ${timeText(since)}\nNext: ${next}`;
 }
 
 function endedText({ summary, since, endedAt }: EndedProblem): string {
   const seconds = Math.max(0, Math.round((Date.parse(endedAt) - Date.parse(since)) / 1_000));
   const duration = seconds < 120 ? `${seconds} s` : `${Math.round(seconds / 60)} min`;
-  return `ENDED after ${duration}: ${summary}`;
+  return `ENDED after ${duration}, at ${timeText(endedAt)}: ${summary}`;
 }
 
 /** Apps turn URLs in plain text into links, and Mattermost, which accepts Slack's format, also renders Markdown. */

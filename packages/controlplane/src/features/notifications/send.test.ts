@@ -43,7 +43,8 @@ it('writes JSON with the problems that began and ended', () => {
     ...{ problems: [POOL], ended, omittedCount: 0, omittedEndedCount: 0, droppedCount: 0 },
   });
   expect(formatPayload('ntfy', notification).body).toBe(
-    'CRITICAL: api is down. Clients get 503.\nNext: flotilla health\n\nENDED after 5 min: n2 is down.\n\nMessage m-1',
+    'CRITICAL: api is down. Clients get 503.\nSince: 2027-01-01T00:00:00Z\nNext: flotilla health\n\n' +
+      'ENDED after 5 min, at 2027-01-01T00:05:00Z: n2 is down.\n\nMessage m-1',
   );
 });
 
