@@ -53,7 +53,7 @@ export function refuseRisky(state: ReadonlyState, networks: Networks): void {
   if (details.length === 0) return;
   throw new FlotillaError('CONFLICT', 'this would lock out many clients; nothing was changed', {
     details,
-    hint: 'Block the clients themselves, or repeat the request with ?force=true.',
+    hint: 'Block the clients themselves. To block this anyway, repeat the request with ?force=true.',
   });
 }
 

@@ -165,7 +165,7 @@ test.each(seeds({ few: 3, many: 100 }))('estimates a flood on three threads from
 });
 
 test('keeps its memory flat with a million addresses, hosts and paths, and retains no request head', () => {
-  const thread = new Thread();
+  let thread = new Thread();
   const usedBytes = (): number => (collectGarbage(), process.memoryUsage().heapUsed);
   const padding = Buffer.alloc(4_000, 'x');
   const outcomes = ['success', 'success', 'no-route'] as const;
@@ -181,13 +181,18 @@ test('keeps its memory flat with a million addresses, hosts and paths, and retai
       const [slicedHost = '', clientIp = '', path = ''] = padding.toString('latin1').split(' ');
       thread.busiest.addRequest({ host: slicedHost, clientIp, path }, outcome, waitMs, 1);
     }
+    expect(thread.busiest.report(null, 10).clients).toHaveLength(10);
   };
-  const emptyBytes = usedBytes();
-  flood(0);
-  const halfBytes = usedBytes() - emptyBytes;
-  flood(500_000);
-  const fullBytes = usedBytes() - emptyBytes;
-  expect(thread.busiest.report(null, 10).clients).toHaveLength(10);
+  // Other tests of this process leave objects that are freed at any time, so only the release of the tables is measured.
+  const retainedBytes = (floodsCount: number): number => {
+    for (let index = 0; index < floodsCount; index++) flood(index * 500_000);
+    usedBytes();
+    const beforeBytes = usedBytes();
+    thread = new Thread();
+    return beforeBytes - usedBytes();
+  };
+  const [halfBytes, fullBytes] = [retainedBytes(1), retainedBytes(2)];
+  expect(halfBytes).toBeGreaterThan(1_000_000);
   expect(fullBytes).toBeLessThan(8_000_000);
   expect(fullBytes).toBeLessThan(halfBytes * 1.25);
 });
