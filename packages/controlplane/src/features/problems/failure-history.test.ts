@@ -75,3 +75,10 @@ it('keeps one problem while the share of failures moves around the limit', () =>
   const slices = times(10, ...times(4, { good: 82, bad: 18 }), ...times(4, { good: 94, bad: 6 }));
   expect(play(slices)).toMatch(/^\.\.F+$/);
 });
+
+it('keeps one problem while the share of clients that give up moves around its limit, and ends it later', () => {
+  const leaving = (count: number, bad: number) => times(count, { good: 100 - bad, bad, outcome: 'client-gave-up' });
+  const slices = times(5, ...leaving(4, 35), ...leaving(3, 20));
+  expect(play(slices)).toMatch(/^\.\.F+$/);
+  expect(play([...slices, ...leaving(6, 20)])).toMatch(/^\.\.F+\.{3,}$/);
+});

@@ -82,6 +82,8 @@ export class FailureHistory {
   /** The oldest come first. Slices without requests are omitted. */
   #slices: Slice[] = [];
   #failing: Failing | null = null;
+  /** When the traffic last met the rules for a failing site. */
+  #foundMs = 0;
 
   get failing(): Failing | null {
     return this.#failing;
@@ -114,6 +116,7 @@ export class FailureHistory {
     this.#open = new Slice();
     this.#slices = this.#slices.filter(({ endMs }) => nowMs - endMs < KEPT_MS).slice(-SLICES_MAX_COUNT);
     const found = this.#findFailing(nowMs);
+    if (found !== null) this.#foundMs = nowMs;
     const known = this.#failing;
     if (known === null) this.#failing = found;
     else if (this.#hasEnded(known, nowMs)) [this.#failing, this.#slices] = [null, []];
@@ -146,7 +149,9 @@ export class FailureHistory {
     return isPartial ? lasting(partial, nowMs) : null;
   }
 
-  #hasEnded({ ratio }: Failing, nowMs: number): boolean {
+  #hasEnded({ ratio, outcome }: Failing, nowMs: number): boolean {
+    // Just below their limit, clients that give up do not count at all, so a small dip looks like a full recovery.
+    if (outcome === 'client-gave-up' && nowMs - this.#foundMs < SILENCE_MIN_MS) return false;
     const badMs = this.#slices.filter((slice) => slice.estimate().all > 0).map(({ endMs }) => endMs);
     const [firstMs = 0, lastMs = 0] = [badMs[0], badMs.at(-1)];
     // Without requests, nothing shows a recovery. The problem then ends once several failures are overdue.
