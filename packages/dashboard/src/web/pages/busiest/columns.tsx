@@ -33,7 +33,9 @@ export function clientColumns(host: string, totalPerSecond: number): Column<Busy
     { id: 'example', title: 'Example', help: 'A recent request', cell: ({ example }) => <bdi>{example ?? '–'}</bdi> },
     numeric('rate', 'Requests/s', (row) => row.requestsPerSecond, { help: RATE_HELP }),
     numeric('share', 'Share', shareOf, { cell: (row) => percent(shareOf(row)) }),
-    numeric('waiting', 'Waiting', (row) => row.waitingCount, { help: 'Requests that wait for a response at a time' }),
+    numeric('waiting', 'Waiting', (row) => Math.round(row.waitingCount * 10) / 10, {
+      help: 'Requests that wait for a response at a time',
+    }),
     numeric('requests', 'Requests', (row) => row.requestsCount),
     numeric('failed', 'Failed', (row) => row.failedCount, {
       // The search for failures takes an address, not a network.
