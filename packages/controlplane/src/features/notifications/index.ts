@@ -101,10 +101,13 @@ function recordingTask(member: Member): (leaderSinceMs: number) => Promise<void>
     const { items, isComplete, omittedCount } = member.service('problems').list();
     // A problem that did not fit into the list has not ended. The worst come first, so planned work is omitted first.
     const isTruncated = omittedCount > 0 && items.at(-1)?.severity !== 'planned';
+    const { members, meta } = host.state;
+    const changedMs = Math.max(...Array.from(members.entries(), ([, { aliveSinceMs }]) => aliveSinceMs));
     const update = term.planner.plan({
       items: items.filter(({ code }) => code !== 'no-quorum'),
       isComplete: isComplete && !isTruncated,
       recorded: host.state.problems,
+      membersStableMs: meta.logTimeMs - changedMs,
       nowMs,
       wallMs: Date.now(),
     });

@@ -9,6 +9,8 @@ export const POOL_DOWN_AFTER_MS = 25_000;
 export const ENDED_AFTER_MS = 20_000;
 /** A problem that returns within this time of its end is flapping. It must then stay away for as long. */
 export const FLAPPING_MS = 300_000;
+/** A problem that disappears within this time of a restart or an election may only have been forgotten. */
+export const SETTLING_MS = 15_000;
 /** Problems that begin or end within this time of each other share a message, and messages are this far apart. */
 export const TOGETHER_MS = 5_000;
 /** A thread that did not run saw nothing, so a longer gap between two checks counts as this much. */

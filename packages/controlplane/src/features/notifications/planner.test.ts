@@ -15,14 +15,17 @@ function leader() {
   let planner = new Planner();
   let nowMs = 0;
   let seenCount = 0;
+  let restartedMs = -Infinity;
   return {
     log,
     elect: () => void (planner = new Planner()),
+    restartNode: () => void (restartedMs = nowMs),
     /** Shows the same list for some seconds, and returns the new messages as `+begun -ended`. */
     run(seconds: number, items: readonly Problem[], isComplete = true): string[] {
       for (let second = 0; second < seconds; second++) {
         nowMs += 1_000;
-        const update = planner.plan({ items, isComplete, recorded: log.state.problems, nowMs, wallMs: nowMs });
+        const times = { membersStableMs: nowMs - restartedMs, nowMs, wallMs: nowMs };
+        const update = planner.plan({ items, isComplete, recorded: log.state.problems, ...times });
         if (update !== null) log.run({ type: 'cluster.problems', ...update });
       }
       const messages = queueOf(log.state, 'hook').slice(seenCount);
@@ -73,6 +76,14 @@ it('ends nothing while the list is incomplete, also under a new leader', () => {
   expect(run(100, [], false)).toEqual([]);
   expect(run(15, [])).toEqual([]);
   expect(run(60, [OVERLOAD])).toEqual([]);
+});
+
+it.each(['restartNode', 'elect'] as const)('does not end a failing site that was only forgotten (%s)', (event) => {
+  const cluster = leader();
+  expect(cluster.run(60, [SITE])).toEqual(['+shop']);
+  cluster[event]();
+  expect([...cluster.run(120, []), ...cluster.run(60, [SITE])]).toEqual([]);
+  expect(cluster.run(310, [])).toEqual(['-shop']);
 });
 
 it('reports each time that a warning becomes critical, but not the reverse', () => {

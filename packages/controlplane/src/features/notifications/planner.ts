@@ -9,6 +9,7 @@ import {
   ENDED_AFTER_MS,
   FLAPPING_MS,
   POOL_DOWN_AFTER_MS,
+  SETTLING_MS,
   STEP_MAX_MS,
   TOGETHER_MS,
   WARNING_AFTER_MS,
@@ -27,6 +28,8 @@ export interface PlannerInput {
   readonly items: readonly Problem[];
   readonly isComplete: boolean;
   readonly recorded: Pick<ReadonlySection<Problem>, 'size' | 'get' | 'entries'>;
+  /** How long ago a member last went down or came back. */
+  readonly membersStableMs: number;
   /** A monotonic time. */
   readonly nowMs: number;
   readonly wallMs: number;
@@ -54,7 +57,9 @@ export class Planner {
   readonly #tracks = new Map<string, Track>();
   /** When each problem ended, for as long as its return counts as flapping. */
   readonly #endedMs = new Map<string, number>();
+  /** The problems that are likely to return, and must stay away for longer. */
   readonly #flapping = new Set<string>();
+  #firstMs: number | undefined;
   #checkedMs = Infinity;
   #proposedMs = -Infinity;
 
@@ -83,7 +88,8 @@ export class Planner {
     };
   }
 
-  #observe({ items, isComplete, recorded, nowMs, wallMs }: PlannerInput): void {
+  #observe({ items, isComplete, recorded, membersStableMs, nowMs, wallMs }: PlannerInput): void {
+    const isSettling = Math.min(membersStableMs, nowMs - (this.#firstMs ??= nowMs)) < SETTLING_MS;
     const stepMs = Math.max(0, Math.min(nowMs - this.#checkedMs, STEP_MAX_MS));
     this.#checkedMs = nowMs;
     const unplanned = items.filter(({ severity }) => severity !== 'planned');
@@ -96,6 +102,9 @@ export class Planner {
     for (const [id, track] of this.#tracks) {
       advance(track, present.get(id), { stepMs, isComplete, wallMs });
       if (track.isPresent && this.#endedMs.has(id)) this.#flapping.add(id);
+      // A node that stops forgets its failures, and a quiet site takes minutes to show that it still fails.
+      const hasJustGone = !track.isPresent && track.absentMs === 0;
+      if (hasJustGone && isSettling && track.problem.code === 'site-failing') this.#flapping.add(id);
       if (recorded.get(id) === undefined && track.absentMs >= ENDED_AFTER_MS) {
         this.#tracks.delete(id);
         this.#flapping.delete(id);
