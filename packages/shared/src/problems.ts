@@ -41,6 +41,7 @@ export const PROBLEM_CODES = [
   'limit-degraded',
   'sessions-full',
   'notification-failing',
+  'proxy-blocked',
   'node-healed',
   'node-warning',
   'not-configured',

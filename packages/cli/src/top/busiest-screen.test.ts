@@ -21,6 +21,7 @@ function busiest(rowsCount = 1): Busiest {
     busiestPaths: paths,
     slowestPaths: paths,
     failingPaths: paths,
+    blocked: [],
     nodes: [
       { id: 'n2', error: null },
       { id: 'n3', error: 'the node is down or unreachable' },

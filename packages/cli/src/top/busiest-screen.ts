@@ -22,7 +22,7 @@ export function fittingRowsCount(screen: 'clients' | 'paths', linesCount: number
 export function renderClients(busiest: Busiest, host: string | undefined): string {
   const { requestsPerSecond } = busiest;
   const columns: Column<BusyClient>[] = [
-    { title: 'client', get: (row) => row.client },
+    { title: 'client', get: ({ client }) => (busiest.blocked.includes(client) ? `${client} (blocked)` : client) },
     { title: 'req/s', get: (row) => rate(row.requestsPerSecond) },
     { title: 'share', get: (row) => percent(row.requestsPerSecond, requestsPerSecond) },
     { title: 'waiting', get: (row) => rate(row.waitingCount) },

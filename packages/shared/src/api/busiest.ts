@@ -47,6 +47,7 @@ export const BusiestSchema = object(
     busiestPaths: array(PathSchema, 'By their current rate. Half of them are chosen by their count.'),
     slowestPaths: array(PathSchema, 'By `meanMs`. Half of them are chosen by `slowCount`.'),
     failingPaths: array(PathSchema, 'By `failuresPerSecond`. Half of them are chosen by `failedCount`.'),
+    blocked: array(string(), 'Those of `clients` that a block now refuses.'),
     nodes: peerResults,
   },
   'The sum over all nodes that responded.',
@@ -55,4 +56,4 @@ export const BusiestSchema = object(
 export type BusyClient = Static<typeof ClientSchema>;
 export type BusyPath = Static<typeof PathSchema>;
 /** The busiest clients and paths of a thread, a node or the cluster. */
-export type BusiestReport = Omit<Static<typeof BusiestSchema>, 'nodes'>;
+export type BusiestReport = Omit<Static<typeof BusiestSchema>, 'blocked' | 'nodes'>;

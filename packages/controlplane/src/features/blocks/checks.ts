@@ -57,7 +57,13 @@ export function refuseRisky(state: ReadonlyState, networks: Networks): void {
   });
 }
 
-function trustedProxies({ listeners }: ReadonlyState): { cidr: string; network: Network; listener: string }[] {
+export interface TrustedProxy {
+  readonly cidr: string;
+  readonly network: Network;
+  readonly listener: string;
+}
+
+export function trustedProxies({ listeners }: ReadonlyState): TrustedProxy[] {
   const listenerOf = new Map<string, string>();
   for (const [name, { trustedProxies: cidrs, proxyProtocol }] of listeners.entries())
     for (const cidr of [...cidrs, ...(proxyProtocol.accept ? proxyProtocol.trusted : [])]) listenerOf.set(cidr, name);

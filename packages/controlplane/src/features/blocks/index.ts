@@ -5,6 +5,7 @@
 import { type Block, FlotillaError, parseNetwork } from '@flotilla/shared';
 import type { Feature } from '../../node/feature.ts';
 import type { Member } from '../../node/member.ts';
+import { BlockedProxies } from './blocked-proxies.ts';
 import { Enforcer } from './enforcer.ts';
 import { blockView } from './list.ts';
 import { blockRoutes } from './routes.ts';
@@ -26,6 +27,7 @@ export const blocks: Feature = ({ api, gate }) => ({
     }),
   attach(member) {
     const enforcer = new Enforcer(member);
+    const proxies = new BlockedProxies();
     member.provide('blocks', enforcer);
     return {
       prepareRouting() {
@@ -34,9 +36,14 @@ export const blocks: Feature = ({ api, gate }) => ({
       },
       onChange(changes) {
         enforcer.follow(changes);
+        proxies.follow(member.host.state, changes);
         if (changes.notices.blocks !== undefined) member.learnerFlush.request();
       },
-      onRestore: () => enforcer.reload(),
+      onRestore() {
+        enforcer.reload();
+        proxies.reset();
+      },
+      findings: () => proxies.findings(member.host.state),
       onNodeRound: () => enforcer.poll(),
       close: () => enforcer.close(),
     };

@@ -23,7 +23,11 @@ const BusiestQuery = closed({
 });
 type Query = { readonly host?: string; readonly limit?: number; readonly here?: boolean };
 
-export function busiestRoutes(app: FastifyInstance, context: ApiContext, threads: ThreadReports): void {
+export interface BusiestContext extends ApiContext {
+  isBlocked(client: string): boolean;
+}
+
+export function busiestRoutes(app: FastifyInstance, context: BusiestContext, threads: ThreadReports): void {
   addRoute(
     app,
     'GET /v1/busiest',
@@ -48,6 +52,7 @@ export function busiestRoutes(app: FastifyInstance, context: ApiContext, threads
       return {
         ...merged,
         missingThreadsCount: merged.missingThreadsCount + own.missingCount,
+        blocked: merged.clients.map(({ client }) => client).filter((client) => context.isBlocked(client)),
         nodes: here ? [] : peerErrors(context, others),
       };
     },
