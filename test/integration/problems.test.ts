@@ -57,6 +57,16 @@ it('reports a host that fails on one node although its checks pass, until it rec
   expect((await typeNext(n2, problem!)).stdout).toContain('/cart');
   expect(JSON.stringify((await n1.call('GET', '/ready?load=true')).body)).not.toContain('site-failing');
 
+  const mute = (...mutedProblems: string[]) =>
+    n1.call('PUT', '/v1/config', {
+      body: { listeners, pools: [{ name: 'shop', backends }], settings: { mutedProblems } },
+    });
+  expect(JSON.stringify((await mute('site-fails')).body)).toContain('must begin with a code');
+  await mute('site-failing:127.0.0.1', 'pool-down');
+  await whenListed(n2, ['planned site-failing:127.0.0.1']);
+  await mute('site-failing:other');
+  await whenListed(n2, ['critical site-failing:127.0.0.1']);
+
   status = 200;
   await whenHealthy(cluster);
 }, 180_000);

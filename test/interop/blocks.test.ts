@@ -215,7 +215,7 @@ it('refuses only the blocked client of a trusted proxy, and the proxy itself onl
   expect((await tcpFrom(PROXY, proxyHeader('2001:db8:2::7'))).bytesRead).toBe(0);
   const problems = async (): Promise<string> => (await n1.run('problems')).stdout;
   await waitFor('the problem', async () => /proxy-blocked.*unblock 127\.2\.0\.0\/24/s.test(await problems()));
-  expect((await n1.run('top', '--clients', '--once')).stdout).toContain('2001:db8:1::/64 (blocked)');
+  expect((await n1.run('top', '--clients', '--once')).stdout).toContain('2001:db8:1:0::/64 (blocked)');
   await n1.must('unblock', '127.2.0.0/24');
   await waitFor('the problem to end', async () => !(await problems()).includes('proxy-blocked'));
 });

@@ -11,6 +11,7 @@ export const PROBLEM_CODES = [
   'no-quorum',
   'node-removed',
   'site-failing',
+  'clients-giving-up',
   'address-without-holder',
   'name-without-site',
   'pool-down',
@@ -101,3 +102,6 @@ export function compareProblems(a: Problem, b: Problem): number {
     Number(a.subject > b.subject) - Number(a.subject < b.subject)
   );
 }
+
+/** True for the problems that nodes derive from the requests of a site, and forget when they restart. */
+export const isAboutTraffic = (code: string): boolean => code === 'site-failing' || code === 'clients-giving-up';

@@ -36,7 +36,8 @@ export function nearestAlignedMs(atMs: number): number {
 }
 
 function waitAfter(previous: number): void {
-  const delayMs = Math.ceil((previous + 1) * STEP_MS - performance.now());
+  // The time may have passed meanwhile, and Node prints a warning about a negative delay.
+  const delayMs = Math.max(0, Math.ceil((previous + 1) * STEP_MS - performance.now()));
   timer = setTimeout(() => {
     // Timers may fire a millisecond early.
     const step = Math.max(previous + 1, Math.floor(performance.now() / STEP_MS));

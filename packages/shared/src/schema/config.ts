@@ -31,7 +31,7 @@ import {
 import { ListenerSchema } from './listeners/listener.ts';
 import { PoolSchema } from './pools/pool.ts';
 import { SteeringSchema } from './steering/steering.ts';
-import { WebhooksSchema } from './webhooks.ts';
+import { MutedProblemsSchema, WebhooksSchema } from './webhooks.ts';
 
 /** The placeholder that the API returns for a private key or a secret. Writing it back keeps the stored value. */
 export const KEPT_KEY = '(kept)';
@@ -118,6 +118,7 @@ export const SettingsSchema = closed(
       }),
     ),
     notify: sparse(9, WebhooksSchema),
+    mutedProblems: sparse(9, MutedProblemsSchema),
   },
   'Settings that apply to the whole cluster.',
 );

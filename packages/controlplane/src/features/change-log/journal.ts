@@ -4,7 +4,7 @@
  */
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type ApiResponse, DATA_FILES, errorText, type JournalEntry } from '@flotilla/shared';
+import { type ApiResponse, DATA_FILES, errorText, isAboutTraffic, type JournalEntry } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
 import { type Contents, JournalFile, KEPT_MS, lastMsOf } from './journal-file.ts';
 
@@ -20,7 +20,7 @@ export type JournalPart = Pick<ApiResponse<'GET /v1/journal'>, 'items' | 'covera
 
 export function topicOf({ kind, code }: JournalEntry): Topic {
   if (/^(backend|local)-/.test(code)) return kind === 'problem' ? 'backends' : 'checks';
-  return /^pool-|^site-failing$/.test(code) ? 'pools' : 'cluster';
+  return code.startsWith('pool-') || isAboutTraffic(code) ? 'pools' : 'cluster';
 }
 
 export class Journal {

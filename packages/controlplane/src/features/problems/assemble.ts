@@ -69,10 +69,12 @@ export interface Sources {
   readonly byNode: ReadonlyMap<string, readonly Candidate[]>;
   readonly memberCount: number;
   readonly hasQuorum: boolean;
+  /** The codes and ids that count as planned. */
+  readonly muted?: readonly string[] | undefined;
 }
 
 /** Returns one problem for each id, the worst first. */
-export function mergeProblems({ common, byNode, memberCount, hasQuorum }: Sources): Problem[] {
+export function mergeProblems({ common, byNode, memberCount, hasQuorum, muted = [] }: Sources): Problem[] {
   const merged = new Map<string, Candidate>();
   const reports = [...byNode].sort(([a], [b]) => (a < b ? -1 : 1));
   const reported = reports.flatMap(([node, items]) => items.map((item) => ({ node, item })));
@@ -87,6 +89,9 @@ export function mergeProblems({ common, byNode, memberCount, hasQuorum }: Source
     const other = merged.get(item.id);
     merged.set(item.id, other !== undefined && isWorse(other, item) ? other : item);
   }
+  for (const [id, item] of merged)
+    if (muted.includes(id) || muted.includes(item.code))
+      merged.set(id, { ...item, severity: 'planned', summary: `Muted: ${item.summary}` });
   return Array.from(merged.values(), ({ causeIds, ...problem }) => ({
     ...problem,
     next: hasQuorum ? problem.next : withoutQuorum(problem.next),

@@ -173,6 +173,7 @@ export class ProblemMonitor {
       byNode: new Map(reports.map(([id, { items }]) => [id, items])),
       memberCount: facts.members.length,
       hasQuorum: facts.quorumLoss === null,
+      muted: host.state.settings.get('settings')?.mutedProblems,
     });
     const items = all.slice(0, ITEMS_MAX_COUNT);
     const isKnown = (isWorking && tasks.caughtUp) || facts.quorumLoss !== null;

@@ -79,3 +79,29 @@ it.each<[string, Partial<AccessRecord>, number, string[]]>([
 ])('attributes the failures of %s', (_, line, goodCount, expected) => {
   expect(findingsOf(line, goodCount)).toEqual(expected);
 });
+
+it('tells a site that some clients leave from one that nobody gets a response from', () => {
+  const codesOf = (goodCount: number): string[] => {
+    const watch = new TrafficWatch('n1', () => new RouteIndex(listeners));
+    const counts = new Uint32Array(ROUTE_COUNTS_LENGTH);
+    counts[ROUTE_COUNT.requests] = 10 + goodCount;
+    counts[ROUTE_COUNT.failures] = 10;
+    const keys = [`web/${routeId(listeners[0]!.routes[2]!)}`];
+    const line = {
+      listener: 'web',
+      method: 'GET',
+      pool: 'b',
+      requestId: '',
+      status: 0,
+      reason: '',
+      outcome: 'client-gave-up',
+    };
+    for (let nowMs = SLICE_MS + 1_000; nowMs < 5 * SLICE_MS; nowMs += SLICE_MS) {
+      for (let client = 0; client < 10; client++) watch.addFailure({ ...line, client: `10.0.0.${client}` }, nowMs);
+      watch.addCounts({ keys, counts, names: [''], listeners: {}, revision: 1 });
+      watch.tick(nowMs + SLICE_MS);
+    }
+    return watch.findings().map(({ code }) => code);
+  };
+  expect([20, 0].map(codesOf)).toEqual([['clients-giving-up'], ['site-failing']]);
+});

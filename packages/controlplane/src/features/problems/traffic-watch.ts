@@ -14,6 +14,8 @@ import { type Failing, FailureHistory, SLICE_MS } from './failure-history.ts';
 import type { RouteIndex, SitePart } from './route-index.ts';
 
 const PARTS_MAX_COUNT = 1_000;
+/** If this share of the clients gives up, the site counts as failing. */
+const OUTAGE_RATIO = 0.75;
 /** The proxy threads report their counts at each full `SLICE_MS` of the wall clock. A slice ends just after that. */
 const REPORT_DELAY_MS = 500;
 /** Refusals are an overload if there are this many over this time. It ends after a pause. */
@@ -130,8 +132,10 @@ function siteFinding(part: SitePart, { sinceMs, ratio, outcome }: Failing, nodeI
   const what = isStream ? 'connections' : 'requests';
   const isExactHost = host !== null && /^[\w.-]+$/.test(host);
   const filter = isExactHost ? ` --host ${host}` : pools.length === 1 && hasPool(outcome) ? ` --pool ${pool}` : '';
+  // The clients of long polls leave too. A code of its own lets operators mute that without hiding an outage.
+  const mayBeNormal = outcome === 'client-gave-up' && ratio < OUTAGE_RATIO;
   return {
-    code: 'site-failing',
+    code: mayBeNormal ? 'clients-giving-up' : 'site-failing',
     subject: host ?? listener,
     summary: `${isStream ? 'Connections' : 'Requests'} to ${site}${via} fail${outcome === null ? '' : ` with ${outcome}: ${explain(outcome)}`}`,
     effect: `${share} of these ${what} fail.`,

@@ -134,7 +134,7 @@ function vote(): void {
   const dueMs = nowMs() < votesPostponedUntilMs ? votesPostponedUntilMs : voter.vote(nowMs());
   // If this thread was delayed, keep-alives may be waiting in the socket. `setImmediate` lets them be read before the
   // vote.
-  if (dueMs < Infinity) voteTimer = setTimeout(() => setImmediate(vote), Math.ceil(dueMs - nowMs()));
+  if (dueMs < Infinity) voteTimer = setTimeout(() => setImmediate(vote), Math.max(0, Math.ceil(dueMs - nowMs())));
 }
 
 /**
