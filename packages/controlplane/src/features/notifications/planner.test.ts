@@ -126,3 +126,12 @@ it('reports a critical problem although warnings fill the table, and bounds the 
   expect(queueOf(log.state, 'hook')[0]).toMatchObject({ problems: { length: 30 }, omittedCount: 170 });
   expect(run(15, [problem('pool-overloaded:db'), ...many])).toEqual(['+db']);
 });
+
+it('does not report that clients no longer give up while their site fails', () => {
+  const { run } = leader();
+  const leaving = warning('clients-giving-up:shop');
+  expect(run(60, [leaving])).toEqual(['+shop']);
+  expect(run(100, [SITE])).toEqual(['+shop']);
+  expect(run(100, [leaving])).toEqual(['-shop']);
+  expect(run(100, [])).toEqual(['-shop']);
+});

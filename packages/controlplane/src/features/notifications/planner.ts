@@ -2,7 +2,7 @@
  * Decides which problems have lasted and which have ended. Pure: the times are parameters. Each leader starts with a
  * new planner, so a change of the leader can delay a message, but the recorded problems keep it from being lost or repeated.
  */
-import { isAboutTraffic, type Problem } from '@flotilla/shared';
+import { isAboutTraffic, type Problem, problemId } from '@flotilla/shared';
 import type { ReadonlySection } from '../../state/state.ts';
 import {
   CRITICAL_AFTER_MS,
@@ -100,11 +100,14 @@ export class Planner {
       this.#tracks.set(id, { id, problem, causeId: problem.causeId, isPresent: false, beganMs: nowMs, ...times });
     }
     for (const [id, track] of this.#tracks) {
-      advance(track, present.get(id), { stepMs, isComplete, wallMs });
+      // While a site fails, it is unknown whether its clients would still give up otherwise.
+      const { code, subject } = track.problem;
+      const isHidden = code === 'clients-giving-up' && present.has(problemId('site-failing', subject));
+      advance(track, present.get(id), { stepMs, isComplete: isComplete && !isHidden, wallMs });
       if (track.isPresent && this.#endedMs.has(id)) this.#flapping.add(id);
       // A node that stops forgets its failures, and a quiet site takes minutes to show that it still fails.
       const hasJustGone = !track.isPresent && track.absentMs === 0;
-      if (hasJustGone && isSettling && isAboutTraffic(track.problem.code)) this.#flapping.add(id);
+      if (hasJustGone && isSettling && isAboutTraffic(code)) this.#flapping.add(id);
       if (recorded.get(id) === undefined && track.absentMs >= ENDED_AFTER_MS) {
         this.#tracks.delete(id);
         this.#flapping.delete(id);

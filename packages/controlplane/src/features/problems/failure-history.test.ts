@@ -1,7 +1,7 @@
 /** Tests when the traffic of a site counts as failing, and when that ends. */
 import type { OutcomeName } from '@flotilla/shared';
 import { expect, it } from 'vitest';
-import { FailureHistory, SLICE_MS } from './failure-history.ts';
+import { SiteHistory, SLICE_MS } from './failure-history.ts';
 
 /** The traffic of one slice. */
 interface Traffic {
@@ -12,22 +12,28 @@ interface Traffic {
   /** The number of failures that the proxy threads report. */
   readonly sampled?: number;
   readonly doubtful?: number;
+  /** Further requests, whose clients give up. */
+  readonly left?: number;
 }
 
 const times = (count: number, ...slices: Traffic[]): Traffic[] => Array.from({ length: count }, () => slices).flat();
 const minute = (traffic: Traffic): Traffic[] => [traffic, ...times(11, {})];
 
-/** Returns a character for each slice: `F` if the site is failing at its end, and otherwise a dot. */
+/** Returns a character for each slice: `F` if the site is failing at its end, `L` if clients are leaving, or a dot. */
 function play(slices: readonly Traffic[]): string {
-  const history = new FailureHistory();
+  const history = new SiteHistory();
   let sampleCount = 0;
   const marks = slices.map((traffic, at) => {
     const { good = 0, bad = 0, clients = 8, outcome = 'server-error', sampled = Math.min(bad, 500) } = traffic;
-    history.addCounts(good + bad, bad, traffic.doubtful);
-    for (let left = sampled; left > 0; left--)
-      history.addSample({ client: `10.0.0.${sampleCount++ % clients}`, outcome, isExcused: false });
+    const { left = 0, doubtful } = traffic;
+    history.addCounts(good + bad + left, bad + left, doubtful);
+    for (let count = 0; count < sampled + left; count++) {
+      const client = `10.0.0.${sampleCount++ % clients}`;
+      history.addSample({ client, outcome: count < sampled ? outcome : 'client-gave-up', isExcused: false });
+    }
     history.closeSlice((at + 1) * SLICE_MS);
-    return history.failing === null ? '.' : 'F';
+    if (history.outage !== null) return 'F';
+    return history.leaving === null ? '.' : 'L';
   });
   return marks.join('');
 }
@@ -56,7 +62,7 @@ it.each<[string, Traffic[]]>([
   ['a route responds with 503 on purpose', times(20, { bad: 100, outcome: 'configured-error' })],
   ['clients exceed their own limits', times(20, { bad: 100, outcome: 'max-connections-per-client' })],
 ])('reports nothing if %s', (_, slices) => {
-  expect(play(slices)).not.toContain('F');
+  expect(play(slices)).toMatch(/^\.+$/);
 });
 
 const OUTAGE = times(4, { bad: 50 });
@@ -79,6 +85,15 @@ it('keeps one problem while the share of failures moves around the limit', () =>
 it('keeps one problem while the share of clients that give up moves around its limit, and ends it later', () => {
   const leaving = (count: number, bad: number) => times(count, { good: 100 - bad, bad, outcome: 'client-gave-up' });
   const slices = times(5, ...leaving(4, 35), ...leaving(3, 20));
-  expect(play(slices)).toMatch(/^\.\.F+$/);
-  expect(play([...slices, ...leaving(6, 20)])).toMatch(/^\.\.F+\.{3,}$/);
+  expect(play(slices)).toMatch(/^\.\.L+$/);
+  expect(play([...slices, ...leaving(6, 20)])).toMatch(/^\.\.L+\.{3,}$/);
+});
+
+it.each<[string, Traffic]>([
+  ['all requests get errors', { bad: 100 }],
+  ['the site hangs', { left: 100 }],
+  ['fewer requests get errors than clients leave', { good: 35, bad: 25, left: 40 }],
+])('begins and ends the outage of a site with long polls if %s', (_, outage) => {
+  const usual = times(10, { good: 60, left: 40 });
+  expect(play([...usual, ...times(8, outage), ...usual])).toMatch(/^\.\.L+F{6,}L{2,}$/);
 });

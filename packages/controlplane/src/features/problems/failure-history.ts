@@ -18,8 +18,8 @@ const SILENCE_MIN_MS = 30_000;
 const TOTAL = { failuresCount: 3, ratio: 0.9, successesMaxCount: 15 };
 /** A part fails. The failures of the client that has the most are not counted, because it may provoke them. */
 const PARTIAL = { requestsCount: 40, failuresCount: 10, ratio: 0.1 };
-/** Clients leave long polls all the time. */
-const GAVE_UP_RATIO = 0.25;
+/** Clients leave long polls all the time, so those that give up count only once this share of the requests fails. */
+const GAVE_UP_RATIOS = { leaving: 0.25, outage: 0.75 };
 /** A recovery needs as many requests as would have had this many failures, so that chance does not end a problem. */
 const RECOVERY_FAILURES_COUNT = 10;
 
@@ -38,6 +38,7 @@ export interface Failing {
 }
 
 class Slice {
+  readonly #gaveUpRatio: number;
   endMs = 0;
   successes = 0;
   failures = 0;
@@ -47,6 +48,10 @@ class Slice {
   /** These two leave out the excused samples. */
   readonly outcomes = new Map<OutcomeName, number>();
   readonly clients = new Map<string, number>();
+
+  constructor(gaveUpRatio: number) {
+    this.#gaveUpRatio = gaveUpRatio;
+  }
 
   get requests(): number {
     return this.successes + Math.max(this.failures, this.samples);
@@ -62,14 +67,15 @@ class Slice {
   }
 
   /** Estimates the failures that count: all of them, and those of all clients but the one with the most. */
-  estimate(): { readonly all: number; readonly ofOthers: number } {
+  estimate(): { readonly all: number; readonly ofOthers: number; readonly ignoresGaveUp?: boolean } {
     if (this.samples === 0) return { all: Math.max(0, this.failures - this.doubtful), ofOthers: 0 };
     const scale = Math.max(1, this.failures / this.samples);
     const sampled = this.outcomes.values().reduce((sum, count) => sum + count, 0);
-    const gaveUp = sampled * scale < GAVE_UP_RATIO * this.requests ? (this.outcomes.get('client-gave-up') ?? 0) : 0;
+    const ignoresGaveUp = sampled * scale < this.#gaveUpRatio * this.requests;
+    const gaveUp = ignoresGaveUp ? (this.outcomes.get('client-gave-up') ?? 0) : 0;
     const all = (sampled - gaveUp) * scale;
     const topShare = Math.max(0, ...this.clients.values()) / Math.max(1, sampled);
-    return { all, ofOthers: all * (1 - topShare) };
+    return { all, ofOthers: all * (1 - topShare), ignoresGaveUp };
   }
 }
 
@@ -77,13 +83,58 @@ function increment<K>(counts: Map<K, number>, key: K, count: number): void {
   counts.set(key, (counts.get(key) ?? 0) + count);
 }
 
-export class FailureHistory {
-  #open = new Slice();
+/**
+ * Judges the same traffic twice. On a site whose clients always leave, an outage thus begins and ends as on any other,
+ * and muting the one problem does not hide the other.
+ */
+export class SiteHistory {
+  readonly #outage = new FailureHistory(GAVE_UP_RATIOS.outage);
+  readonly #leaving = new FailureHistory(GAVE_UP_RATIOS.leaving);
+  readonly #both = [this.#outage, this.#leaving];
+  /** It stays while other outcomes take over, so that there is no gap before the outage is found. */
+  #lastLeaving: Failing | null = null;
+
+  get outage(): Failing | null {
+    return this.#outage.failing;
+  }
+
+  get leaving(): Failing | null {
+    return this.#lastLeaving;
+  }
+
+  get isCalm(): boolean {
+    return this.#both.every(({ isCalm }) => isCalm);
+  }
+
+  addCounts(requests: number, failures: number, doubtful = 0): void {
+    for (const history of this.#both) history.addCounts(requests, failures, doubtful);
+  }
+
+  addSample(sample: FailureSample): void {
+    for (const history of this.#both) history.addSample(sample);
+  }
+
+  /** Must be called every `SLICE_MS`. */
+  closeSlice(nowMs: number): void {
+    for (const history of this.#both) history.closeSlice(nowMs);
+    const { failing } = this.#leaving;
+    if (failing === null || failing.outcome === 'client-gave-up') this.#lastLeaving = failing;
+  }
+}
+
+class FailureHistory {
+  readonly #gaveUpRatio: number;
+  #open: Slice;
   /** The oldest come first. Slices without requests are omitted. */
   #slices: Slice[] = [];
   #failing: Failing | null = null;
   /** When the traffic last met the rules for a failing site. */
   #foundMs = 0;
+
+  constructor(gaveUpRatio: number) {
+    this.#gaveUpRatio = gaveUpRatio;
+    this.#open = new Slice(gaveUpRatio);
+  }
 
   get failing(): Failing | null {
     return this.#failing;
@@ -94,7 +145,7 @@ export class FailureHistory {
     return this.#failing === null && this.#slices.every((slice) => slice.estimate().all === 0);
   }
 
-  addCounts(requests: number, failures: number, doubtful = 0): void {
+  addCounts(requests: number, failures: number, doubtful: number): void {
     this.#open.successes += Math.max(0, requests - failures);
     this.#open.failures += failures;
     this.#open.doubtful += doubtful;
@@ -109,11 +160,10 @@ export class FailureHistory {
     if (clients.has(client) || clients.size < CLIENTS_MAX_COUNT) increment(clients, client, 1);
   }
 
-  /** Must be called every `SLICE_MS`. */
   closeSlice(nowMs: number): void {
     this.#open.endMs = nowMs;
     if (this.#open.requests > 0) this.#slices.push(this.#open);
-    this.#open = new Slice();
+    this.#open = new Slice(this.#gaveUpRatio);
     this.#slices = this.#slices.filter(({ endMs }) => nowMs - endMs < KEPT_MS).slice(-SLICES_MAX_COUNT);
     const found = this.#findFailing(nowMs);
     if (found !== null) this.#foundMs = nowMs;
@@ -128,7 +178,7 @@ export class FailureHistory {
 
   /** Returns the latest slices that cover `spanMs` and, if there are that many, `requestsCount` requests. */
   #window(nowMs: number, spanMs: number, requestsCount: number): { slices: Slice[]; sum: Slice } {
-    const sum = new Slice();
+    const sum = new Slice(this.#gaveUpRatio);
     const slices: Slice[] = [];
     for (const slice of this.#slices.toReversed()) {
       if (nowMs - slice.endMs > spanMs - SLICE_MS / 2 && sum.requests >= requestsCount) break;
@@ -179,6 +229,8 @@ function lasting({ slices, sum }: { slices: readonly Slice[]; sum: Slice }, nowM
   const bad = slices.filter((slice) => slice.estimate().all >= (PARTIAL.ratio / 2) * slice.requests);
   const [first, last] = [bad[0], bad.at(-1)];
   if (first === undefined || last?.endMs !== nowMs || nowMs - first.endMs < 1.5 * SLICE_MS) return null;
-  const [outcome = null] = [...sum.outcomes].sort(([, a], [, b]) => b - a).map(([name]) => name);
+  const { ignoresGaveUp = false } = sum.estimate();
+  const counted = [...sum.outcomes].filter(([name]) => !ignoresGaveUp || name !== 'client-gave-up');
+  const [outcome = null] = counted.sort(([, a], [, b]) => b - a).map(([name]) => name);
   return { sinceMs: first.endMs - SLICE_MS, ratio: ratioOf(sum), outcome };
 }

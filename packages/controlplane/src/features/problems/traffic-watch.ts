@@ -10,12 +10,10 @@ import {
   type RouteCounts,
 } from '@flotilla/shared';
 import type { Finding } from '../../node/finding.ts';
-import { type Failing, FailureHistory, SLICE_MS } from './failure-history.ts';
+import { type Failing, SiteHistory, SLICE_MS } from './failure-history.ts';
 import type { RouteIndex, SitePart } from './route-index.ts';
 
 const PARTS_MAX_COUNT = 1_000;
-/** If this share of the clients gives up, the site counts as failing. */
-const OUTAGE_RATIO = 0.75;
 /** The proxy threads report their counts at each full `SLICE_MS` of the wall clock. A slice ends just after that. */
 const REPORT_DELAY_MS = 500;
 /** Refusals are an overload if there are this many over this time. It ends after a pause. */
@@ -34,7 +32,7 @@ export class TrafficWatch {
   readonly #nodeId: string;
   readonly #routes: () => RouteIndex;
   /** By the key of the part. */
-  readonly #parts = new Map<string, { readonly part: SitePart; readonly history: FailureHistory }>();
+  readonly #parts = new Map<string, { readonly part: SitePart; readonly history: SiteHistory }>();
   /** By problem id. */
   readonly #refusals = new Map<string, Refusals>();
   #slice = 0;
@@ -87,17 +85,24 @@ export class TrafficWatch {
 
   findings(): Finding[] {
     const found: Finding[] = [];
-    for (const { part, history } of this.#parts.values())
-      if (history.failing !== null) found.push(siteFinding(part, history.failing, this.#nodeId));
+    for (const { part, history } of this.#parts.values()) {
+      const { outage, leaving } = history;
+      if (outage !== null) found.push(siteFinding(part, outage, this.#nodeId));
+      else if (leaving !== null) {
+        // The highest share of failures may be that of an outage that is over.
+        const effect = 'A quarter or more of its clients leave without a response.';
+        found.push({ ...siteFinding(part, leaving, this.#nodeId), code: 'clients-giving-up', effect });
+      }
+    }
     for (const { finding, count, lastMs } of this.#refusals.values())
       if (count >= OVERLOAD.refusalsCount && lastMs - finding.sinceMs >= OVERLOAD.spanMs) found.push(finding);
     return found;
   }
 
-  #historyOf(part: SitePart | undefined, hasFailed: boolean): FailureHistory | undefined {
+  #historyOf(part: SitePart | undefined, hasFailed: boolean): SiteHistory | undefined {
     if (part === undefined) return undefined;
     if (hasFailed && !this.#parts.has(part.key) && this.#parts.size < PARTS_MAX_COUNT)
-      this.#parts.set(part.key, { part, history: new FailureHistory() });
+      this.#parts.set(part.key, { part, history: new SiteHistory() });
     return this.#parts.get(part.key)?.history;
   }
 
@@ -132,10 +137,8 @@ function siteFinding(part: SitePart, { sinceMs, ratio, outcome }: Failing, nodeI
   const what = isStream ? 'connections' : 'requests';
   const isExactHost = host !== null && /^[\w.-]+$/.test(host);
   const filter = isExactHost ? ` --host ${host}` : pools.length === 1 && hasPool(outcome) ? ` --pool ${pool}` : '';
-  // The clients of long polls leave too. A code of its own lets operators mute that without hiding an outage.
-  const mayBeNormal = outcome === 'client-gave-up' && ratio < OUTAGE_RATIO;
   return {
-    code: mayBeNormal ? 'clients-giving-up' : 'site-failing',
+    code: 'site-failing',
     subject: host ?? listener,
     summary: `${isStream ? 'Connections' : 'Requests'} to ${site}${via} fail${outcome === null ? '' : ` with ${outcome}: ${explain(outcome)}`}`,
     effect: `${share} of these ${what} fail.`,
