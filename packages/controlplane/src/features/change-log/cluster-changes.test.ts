@@ -1,4 +1,5 @@
-/** Tests the lines about the holders of addresses. */
+/** Tests the lines about peers and the holders of addresses. */
+import { STOPPING_REASON } from '@flotilla/shared';
 import { expect, it } from 'vitest';
 import { TestLog } from '../../state-machine/testing/log.ts';
 import { ClusterChanges } from './cluster-changes.ts';
@@ -31,4 +32,15 @@ it('logs the removal of a peer once, and not for a peer that has yet to announce
   log.run({ type: 'member.remove', id: 'n2' });
   log.join('n3');
   expect(events.filter((event) => event === 'peer-removed')).toHaveLength(1);
+});
+
+it('tells a peer that was stopped from one that does not respond', () => {
+  const log = new TestLog();
+  for (const id of ['n1', 'n2', 'n3']) log.join(id);
+  log.run({ type: 'member.status', id: 'n2', ready: false, reasons: [STOPPING_REASON] });
+  const lines: string[] = [];
+  const cluster = new ClusterChanges('n1', ({ text, reason }) => lines.push(`${text}: ${reason}`));
+  log.machine.onApplied(({ changes }) => cluster.apply(log.state, changes));
+  log.run({ type: 'member.liveness', items: ['n2', 'n3'].map((id) => ({ id, alive: false })) });
+  expect(lines).toEqual(['node n2 is down: it was stopped', 'node n3 is down: it does not respond to the leader']);
 });

@@ -118,11 +118,10 @@ export class ClusterChanges {
 function peerCondition({ members }: ReadonlyState, id: string): [event: string, text: string, reason: string] {
   const row = members.get(id);
   if (row === undefined) return ['peer-removed', 'is no longer a member', ''];
-  if (!row.alive)
-    return [
-      'peer-down',
-      'is down',
-      conditionOf(row) === 'stalled' ? STALLED_REASON : 'it does not respond to the leader',
-    ];
+  if (!row.alive) {
+    const condition = conditionOf(row);
+    const reason = condition === 'stopped' ? 'it was stopped' : 'it does not respond to the leader';
+    return ['peer-down', 'is down', condition === 'stalled' ? STALLED_REASON : reason];
+  }
   return row.ready ? ['peer-ready', 'is ready', ''] : ['peer-not-ready', 'is not ready', row.reasons.join('; ')];
 }
