@@ -97,10 +97,23 @@ export function providerFindings(state: ReadonlyState, members: readonly MemberS
   });
 }
 
+/** The problems are evaluated far more often than routes change. `digest` covers all that the warnings depend on. */
+const conflictsCache = new WeakMap<object, { readonly digest: string; readonly warnings: string[] }>();
+
 /** Warns about equal routes to different pools. Nodes cannot detect them, because each sees only its own source. */
 export function routeConflicts(state: ReadonlyState): string[] {
   const providers = new Set(nodeReports(state).map(({ provider }) => provider));
   if (providers.size === 0) return [];
+  const { providedRoutes, endpoints } = state;
+  const digest = [providedRoutes.lo, providedRoutes.hi, endpoints.lo, endpoints.hi, ...providers].join();
+  const cached = conflictsCache.get(providedRoutes);
+  if (cached?.digest === digest) return cached.warnings;
+  const warnings = findConflicts(state, providers);
+  conflictsCache.set(providedRoutes, { digest, warnings });
+  return warnings;
+}
+
+function findConflicts(state: ReadonlyState, providers: ReadonlySet<string>): string[] {
   const routes = [...state.providedRoutes.entries()]
     .filter(([, { owner }]) => providers.has(owner.provider))
     .toSorted(([a], [b]) => (a < b ? -1 : 1))
