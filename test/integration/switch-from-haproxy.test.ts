@@ -91,7 +91,8 @@ for number in 1 2; do
   at $number 'systemctl enable --now haproxy; systemctl enable --now keepalived'
 done
 for number in 1 2 3; do at $number ${quoted(blocksOf(readPage('production.md'))[0] ?? '')}; done
-join=$(at 1 'flotilla init')
+# This machine may already have the address of keepalived.
+join=$(at 1 'flotilla init --advertise 10.0.0.1')
 at 2 "$join"
 at 3 "$join --witness"
 until grep -q '"replica":"n3#.*now a voter' journal-n[12]; do sleep 0.2; done
