@@ -16,7 +16,7 @@ export interface PublisherEvents {
   readonly onOutlier?: (pool: string, backend: string, consecutiveErrors: number) => void;
   /** A request, a stream or a retried attempt has failed. */
   readonly onFailure?: (line: AccessRecord) => void;
-  /** A thread responds to `collectBusiest`. */
+  /** Receives the busiest clients and paths of one proxy thread. `id` is that of the call to `collectBusiest`. */
   readonly onBusiest?: (id: number, report: BusiestReport) => void;
   /** A thread reports the limits that were used in the last `periodMs`. */
   readonly onLimitUsage?: (limits: readonly LimitUsage[], periodMs: number) => void;

@@ -3,7 +3,7 @@ import type { AuditEntry, JournalEntry, Problem } from '@flotilla/shared';
 import type { ChangeLine } from './flood-log.ts';
 import { TOPICS, topicOf } from './journal.ts';
 
-/** A text can quote a backend or another server. */
+/** An entry can contain an error message of a backend or another server, which may have any length. */
 const TEXT_MAX_CHARS = 400;
 
 const shortened = (text: string): string =>

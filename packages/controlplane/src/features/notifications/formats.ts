@@ -6,7 +6,7 @@ import { plainLine } from './text.ts';
 
 /** Slack recommends at most 4,000 characters, and ntfy turns more than 4,096 bytes into an attachment. */
 const TEXT_MAX_BYTES = 3_900;
-/** Leaves room for the first and the last lines of a text. */
+/** The list of problems must leave room for the title and the footer of a message. */
 const ITEMS_MAX_BYTES = TEXT_MAX_BYTES - 900;
 /** Even in base64, this stays below ntfy's limit of 1 KB. */
 const TITLE_MAX_CHARS = 120;
@@ -75,7 +75,7 @@ function titleOf(notification: Notification): string {
   return plainLine(`[${cluster}] ${label}: ${first.code} ${first.subject}`, TITLE_MAX_CHARS - more.length) + more;
 }
 
-/** Lists as many problems as fit. Escaping comes first, because it can make a text five times as long. */
+/** Lists as many problems as fit. Escaping comes first, because it can make a string five times as long. */
 function textOf(notification: Notification, escape: Escape): string {
   const { id, problems, ended, omittedCount, omittedEndedCount, droppedCount, testFrom } = notification;
   const parts: string[] = [];
@@ -113,7 +113,7 @@ function escapeSlack(text: string): string {
   return breakLinks(escaped).replace(/(?<![a-z0-9])@/gi, `@${ZERO_WIDTH_SPACE}`);
 }
 
-/** ntfy decodes RFC 2047, so a text that looks like an encoded word must be encoded too. */
+/** ntfy decodes RFC 2047, so a header value that looks like an encoded word must be encoded too. */
 function encodeHeader(text: string): string {
   const isPlain = /^[ -~]*$/.test(text) && !text.includes('=?');
   return isPlain ? text : `=?UTF-8?B?${Buffer.from(text).toString('base64')}?=`;

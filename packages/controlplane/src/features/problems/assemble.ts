@@ -69,7 +69,7 @@ export interface Sources {
   readonly byNode: ReadonlyMap<string, readonly Candidate[]>;
   readonly memberCount: number;
   readonly hasQuorum: boolean;
-  /** The codes and ids that count as planned. */
+  /** The setting `mutedProblems`. Problems with one of these codes or ids get the severity `planned`. */
   readonly muted?: readonly string[] | undefined;
 }
 

@@ -128,7 +128,7 @@ class FailureHistory {
   /** The oldest come first. Slices without requests are omitted. */
   #slices: Slice[] = [];
   #failing: Failing | null = null;
-  /** When the traffic last met the rules for a failing site. */
+  /** When the recent requests last had enough failures for the site to count as failing. */
   #foundMs = 0;
 
   constructor(gaveUpRatio: number) {
@@ -176,7 +176,7 @@ class FailureHistory {
     if (this.#failing === null) this.#slices = this.#window(nowMs, WINDOW_MS, PARTIAL.requestsCount).slices;
   }
 
-  /** Returns the latest slices that cover `spanMs` and, if there are that many, `requestsCount` requests. */
+  /** Returns the traffic of the last `spanMs`. On a quiet site, it goes further back until it has `requestsCount` requests. */
   #window(nowMs: number, spanMs: number, requestsCount: number): { slices: Slice[]; sum: Slice } {
     const sum = new Slice(this.#gaveUpRatio);
     const slices: Slice[] = [];

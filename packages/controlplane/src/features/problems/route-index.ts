@@ -93,7 +93,7 @@ function indexListener({ name: listener, protocol, routes }: ListenerSpec): List
   };
 }
 
-/** Returns the values of `match.host` that can match a host, the most specific first. */
+/** Returns the host patterns with which a route would match this Host header, the most specific first. */
 function hostPatterns(header: string): (string | null)[] {
   const host = header.toLowerCase().replace(/\.?(:\d*)?$/, '');
   const labels = host.split('.');

@@ -18,7 +18,7 @@ class Volume {
     this.count = 0;
   }
 
-  /** The current period counts too, so that the blocks grow as soon as a flood begins. */
+  /** Returns how many events one sample stands for. It includes the current period, so that it rises as a flood begins. */
   blockSize(budgetCount: number): number {
     return Math.ceil(Math.max(this.count + 1, this.previousCount) / budgetCount);
   }

@@ -7,7 +7,7 @@ import type { ReadonlyState, State } from '../../../state/state.ts';
 import type { BlockAdd, BlockLift } from './commands.ts';
 import type { BlockRow } from './tables.ts';
 
-/** Finding expired rows reads the whole table. Readers compare `untilMs` themselves, so it can be rare. */
+/** Deleting expired blocks scans the whole table. It can be rare, because an expired block already has no effect. */
 const SWEEP_EVERY_MS = 60_000;
 const AUDITED_ADDRESSES_COUNT = 10;
 const UNITS_MS = { d: 86_400_000, h: 3_600_000, m: 60_000, s: 1_000 };

@@ -1,4 +1,4 @@
-/** The newest blocks, for operators. The section is absent while there are none. */
+/** Lists the most recently blocked addresses. It is shown only to operators, and only if there are any. */
 import type { Block } from '@flotilla/shared/api';
 import { LOCAL } from '../../api/client.ts';
 import { usePoll } from '../../api/poll.ts';
