@@ -9,6 +9,8 @@ import { CASES, SideBySide } from './side-by-side.ts';
 
 const HOST = 'capture request header Host len 64';
 const HTTPLOG = 'option httplog';
+/** Ports, hosts and headers are drawn at random, so with only one request for each path, a seed can miss a whole frontend. */
+const REQUESTS_COUNT = 120;
 
 describe.skipIf(!has('haproxy'))('flotilla import --replay', () => {
   let proxies: SideBySide;
@@ -22,8 +24,10 @@ describe.skipIf(!has('haproxy'))('flotilla import --replay', () => {
     const logging = [`log stdout ${logOptions} local0`, ...lines].join('\n');
     const source = readFileSync(join(CASES, name), 'utf8').replace(/^frontend .*/gm, (head) => `${head}\n${logging}`);
     // HAProxy drops a log line if another thread is writing to stdout.
-    const { path, probes } = proxies.prepare('logged.cfg', `global\n  nbthread 1\n${source}`, 0);
-    const { seen, output } = await proxies.runOriginal(path, probes);
+    const { path, probes } = proxies.prepare('logged.cfg', `global\n  nbthread 1\n${source}`, REQUESTS_COUNT);
+    // Flotilla normalizes unusual spellings on purpose, and a replay would report those as differences.
+    const plain = probes.filter(({ usual }) => usual === undefined);
+    const { seen, output } = await proxies.runOriginal(path, plain);
     return { path, seen, log: proxies.scratch.file('access.log', output) };
   }
 
