@@ -32,6 +32,17 @@ function listenersOf(draft: Draft, order: readonly string[] = []): (readonly [na
   return 'kind' in draft && draft.kind === 'listener' ? [[draft.name, '']] : [];
 }
 
+/**
+ * Returns the warnings about routes and lost protection that a plan causes. `state` is the state before the plan. The paths
+ * are those of the resulting document, such as `listeners[1].routes[4]`.
+ */
+export function accessWarnings(state: ReadonlyState, plan: ConfigPlan): ErrorDetail[] {
+  return (plan.order['listeners'] ?? state.order.get('listeners') ?? []).flatMap((name, at) => {
+    const next = Object.hasOwn(plan.listeners, name) ? plan.listeners[name] : null;
+    return next ? detailsOf(routeFindings(next, state.listeners.get(name), 'changed'), `listeners[${at}].`) : [];
+  });
+}
+
 /** For the dry run of a document or a listener. */
 export function plannedRouteWarnings(state: ReadonlyState, draft: Draft, plan: ConfigPlan): ErrorDetail[] {
   return listenersOf(draft, plan.order.listeners ?? state.order.get('listeners')).flatMap(([name, prefix]) => {
