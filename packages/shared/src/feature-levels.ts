@@ -25,7 +25,7 @@ export const FEATURE_LEVELS = [
     features: {},
     shims: [],
     fallbacks: [
-      'cli/src/commands/configuration/apply.ts',
+      'cli/src/commands/configuration/apply-cluster.ts',
       'cli/src/commands/configuration/rollback.ts',
       'cli/src/commands/inspect/cluster.ts',
       'cli/src/commands/inspect/explain.ts',

@@ -2,7 +2,7 @@
 import type { Command } from 'commander';
 
 export type { Comparison, ConcurrentChanges } from './concurrent-changes.ts';
-export type { ConfigSource, Merge, RefusalCode } from './config-source.ts';
+export type { ConfigFiles, ConfigSource, Merge } from './config-source.ts';
 export * from './document-file.ts';
 export * from './file-base.ts';
 export * from './revision-line.ts';
