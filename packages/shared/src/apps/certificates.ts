@@ -1,0 +1,97 @@
+/** Decides whether a host uses HTTPS, and selects or orders its certificate. docs/expose.md has the rules as a table. */
+import { certificateFacts } from '../certificate-facts.ts';
+import { type Acme, type Certificate, type Document, freeName, namesOf } from './document.ts';
+import { isAddress, isForHost, isPublicName } from './hosts.ts';
+import { PlacementError } from './placement-error.ts';
+import type { App } from './schema.ts';
+
+export interface CertificateContext extends Pick<Document, 'listeners' | 'certificates'> {
+  readonly nowMs: number;
+  /** False for a certificate that its owner can remove at any time, such as that of another app. */
+  readonly mayShare: (certificate: Certificate) => boolean;
+}
+
+export interface CertificateChoice {
+  /** The certificates that the listener must present for the host. There are none for plain HTTP. */
+  readonly presented: readonly Certificate[];
+  /** The certificate that is ordered for this host alone, if any. */
+  readonly ordered: Certificate | null;
+}
+
+const using = (...presented: Certificate[]): CertificateChoice => ({ presented, ordered: null });
+
+export function chooseCertificate(app: App, host: string, context: CertificateContext): CertificateChoice {
+  const { certificates: own = [], certificate: wanted } = app;
+  if (app.plainHttp === true) return using();
+  if (wanted) return using(named([...own, ...context.certificates], wanted));
+  const covering = own.filter((item) => Boolean(item.acme ?? item.keyPem) && covers(item, host));
+  if (covering.length > 0) return using(...covering);
+  const shared = context.certificates.filter(context.mayShare);
+  const ordered = shared.find(({ acme }) => acme?.domains.length === 1 && acme.domains[0] === host);
+  if (ordered !== undefined) return withOrder(ordered, host, app.acme);
+  // Only certificates that a listener presents are candidates, because others may be client certificates for backends.
+  const presented = new Set(context.listeners.flatMap(({ tls }) => tls?.certificates ?? []));
+  const isUsable = (item: Certificate): boolean => Boolean(item.acme) || (!app.acme && !isExpired(item, context.nowMs));
+  const usable = shared.find((item) => presented.has(item.name) && covers(item, host) && isUsable(item));
+  if (usable !== undefined) return using(usable);
+  if (!app.acme && !isPublicName(host)) return currentCertificate(shared, host, context);
+  return newOrder(app, host, context);
+}
+
+/** A site that has HTTPS keeps it, even if its certificate has expired or has another name. */
+function currentCertificate(shared: readonly Certificate[], host: string, { listeners }: CertificateContext) {
+  const listener = listeners.find(({ tls, routes }) => tls && routes.some((route) => isForHost(route, host)));
+  const names = listener?.tls?.certificates ?? [];
+  const current =
+    shared.find((item) => names.includes(item.name) && covers(item, host)) ??
+    shared.find(({ name }) => name === names[0]);
+  return current === undefined ? using() : using(current);
+}
+
+function newOrder(app: App, host: string, { certificates }: CertificateContext): CertificateChoice {
+  if (isAddress(host)) throw new PlacementError('acme-for-address', `needs a host name, but ${host} is an address`);
+  const acme: Acme = { ...sharedAccount(certificates, app.acme?.directory), domains: [host] };
+  if (!isPublicName(host) && isLetsEncrypt(app.acme?.directory ?? acme.directory))
+    throw new PlacementError('private-name', `no public CA issues certificates for ${host}`);
+  const name = freeName(host, namesOf([...certificates, ...(app.certificates ?? [])]));
+  return withOrder({ name, acme }, host, app.acme);
+}
+
+/** Without a directory, the cluster uses Let's Encrypt. */
+const isLetsEncrypt = (directory: string | undefined): boolean =>
+  directory === undefined || URL.parse(directory)?.hostname.endsWith('.letsencrypt.org') === true;
+
+function named(certificates: readonly Certificate[], name: string): Certificate {
+  const found = certificates.find((item) => item.name === name);
+  if (found === undefined) throw new PlacementError('unknown-certificate', `there is no certificate "${name}"`);
+  return found;
+}
+
+/**
+ * A further site uses the CA and contact of the existing ones, so that a forgotten setting does not send an internal name
+ * to a public CA.
+ */
+function sharedAccount(certificates: readonly Certificate[], wanted: string | undefined): Omit<Acme, 'domains'> {
+  const all = certificates.flatMap(({ acme }) => acme ?? []);
+  if (wanted === undefined && new Set(all.map(({ directory }) => directory)).size > 1)
+    throw new PlacementError('several-cas', 'the certificates of this cluster have different CAs');
+  const model = all.find(({ directory }) => wanted === undefined || directory === wanted) ?? {};
+  return Object.fromEntries(Object.entries(model).filter(([key]) => ['directory', 'ca', 'email', 'eab'].includes(key)));
+}
+
+function withOrder(certificate: Certificate, host: string, settings: App['acme']): CertificateChoice {
+  const { ca: _ca, eab: _eab, ...portable }: Acme = certificate.acme ?? { domains: [host] };
+  // The trust anchor and the account binding belong to the previous CA.
+  const isSameCa = settings?.directory === undefined || settings.directory === portable.directory;
+  const ordered = { ...certificate, acme: { ...(isSameCa && certificate.acme), ...portable, ...settings } };
+  return { presented: [ordered], ordered };
+}
+
+/** A wildcard in a certificate stands for exactly one label (RFC 9525 §6.3). */
+export function covers({ acme, certPem = '' }: Certificate, host: string): boolean {
+  const names = acme?.domains ?? certificateFacts(certPem)?.dnsNames ?? [];
+  return names.includes(host) || names.includes(host.replace(/^[^.]+\./, '*.'));
+}
+
+const isExpired = ({ certPem = '' }: Certificate, nowMs: number): boolean =>
+  (certificateFacts(certPem)?.notAfterMs ?? 0) <= nowMs;
