@@ -75,7 +75,7 @@ export const WriteSchema = object({
   guarded: optional(boolean('Present if a guard watches the change: see `GET /v1/guards/{revision}`.')),
 });
 
-const ChangeSchema = object({
+export const ChangeSchema = object({
   path: string('By name, not by position: `pools.api.backends.b1.weight`.'),
   kind: oneOf(['added', 'removed', 'changed']),
   before: optional(Type.Unknown({ description: 'Absent if the value was added or is secret.' })),

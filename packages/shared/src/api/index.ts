@@ -1,5 +1,6 @@
 /** The response schemas of the HTTP API, and their types. Clients import only the types, so they do not load TypeBox. */
 export type * from './acme.ts';
+export type * from './apps.ts';
 export type * from './backends.ts';
 export type * from './blocks.ts';
 export type * from './busiest.ts';

@@ -6,6 +6,7 @@ import Type, { type Static } from 'typebox';
 import { ERROR_CODES, type ErrorCode } from '../errors.ts';
 import { oneOf } from '../schema/index.ts';
 import { ACME_RESPONSES } from './acme.ts';
+import { APP_RESPONSES } from './apps.ts';
 import {
   BackendHealthSchema,
   BackendLoadSchema,
@@ -179,6 +180,7 @@ export const RESPONSES = {
   }),
   'POST /v1/traces/:id/end': traceOnAllNodes,
   ...ACME_RESPONSES,
+  ...APP_RESPONSES,
   ...BLOCK_RESPONSES,
   ...CERTIFICATE_RESPONSES,
   ...ENROLLMENT_RESPONSES,

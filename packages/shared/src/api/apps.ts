@@ -1,0 +1,107 @@
+/** Responses about apps. */
+import Type, { type Static } from 'typebox';
+import { oneOf } from '../schema/index.ts';
+import { ChangeSchema, DryRunSchema, WriteSchema } from './configuration.ts';
+import {
+  array,
+  boolean,
+  integer,
+  listOf,
+  logTime,
+  map,
+  nullable,
+  object,
+  optional,
+  string,
+  strings,
+} from './fields.ts';
+
+const hosts = array(
+  object({
+    host: string(),
+    url: nullable(string(), 'Where clients reach the host. Null if an edit has removed its routes.'),
+  }),
+);
+
+const versionFields = {
+  revision: integer('The revision of the configuration that stored this version of the app.'),
+  at: logTime('When it was applied.'),
+  author: string(),
+};
+
+const summaryFields = {
+  name: string(),
+  hosts,
+  pools: strings(),
+  backends: object({ up: integer('Enabled, and not found down.'), total: integer() }),
+  isInMaintenance: boolean(),
+  isEdited: boolean('Its resources were changed by other means, apart from states, maintenance and renewals.'),
+  ...versionFields,
+};
+
+const AppSummarySchema = object(summaryFields);
+
+const AppDetailSchema = object({
+  ...summaryFields,
+  app: map(Type.Unknown(), 'The app as it was applied, without short forms. Private keys are `(kept)`.'),
+  edits: array(ChangeSchema, '`before` is the applied value, and `after` the current one.'),
+  versions: array(object(versionFields), 'The versions that a rollback can restore, and the current one. Newest first.'),
+  version: string('For `ifVersion`.'),
+});
+
+const AppOutcomeSchema = object({
+  name: string(),
+  change: oneOf(['created', 'changed', 'unchanged', 'deleted']),
+  hosts,
+  edits: array(
+    ChangeSchema,
+    'The edits that applying the file alone undoes, so a write needs `edits`. `before` is the applied value, and `after` the current one.',
+  ),
+  conflicts: strings('The paths that both an edit and the file have changed. If there are any, `edits=merge` fails.'),
+  takesOver: strings('The hosts whose routes belong to no app and get replaced, so a write needs `takeOver`.'),
+  deferredRedirects: strings(
+    'The hosts that HTTP keeps serving until their certificate is issued. Repeating the request then adds the redirect.',
+  ),
+});
+
+const outcomeFields = {
+  apps: array(AppOutcomeSchema, 'In the order of the request.'),
+  kept: strings('Paths that keep their current value although the file differs.'),
+};
+
+const AppWriteSchema = object({ ...propertiesOf(WriteSchema), ...outcomeFields });
+const AppDryRunSchema = object(
+  {
+    ...propertiesOf(DryRunSchema),
+    ...outcomeFields,
+    version: string('For `ifVersion`: the write then fails if one of these apps has changed since the dry run.'),
+    restores: optional(integer('For a rollback: the revision of the version that it restores.')),
+  },
+  'A dry run needs no decision. Without one, it shows the result of `edits=overwrite` and `takeOver=true`.',
+);
+
+function propertiesOf(schema: object): Record<never, never> {
+  return (schema as { readonly properties: object }).properties;
+}
+
+export type AppSummary = Static<typeof AppSummarySchema>;
+export type AppDetail = Static<typeof AppDetailSchema>;
+export type AppOutcome = Static<typeof AppOutcomeSchema>;
+export type AppWriteResponse = Static<typeof WriteSchema> & Static<typeof AppWriteSchema>;
+export type AppDryRunResponse = Static<typeof DryRunSchema> & Static<typeof AppDryRunSchema>;
+
+const writeOrDryRun = Type.Union([
+  Type.Unsafe<AppWriteResponse>(AppWriteSchema),
+  Type.Unsafe<AppDryRunResponse>(AppDryRunSchema),
+]);
+
+export const APP_RESPONSES = {
+  'GET /v1/apps': listOf(AppSummarySchema),
+  'POST /v1/apps': writeOrDryRun,
+  'GET /v1/apps/:name': AppDetailSchema,
+  'PUT /v1/apps/:name': writeOrDryRun,
+  'DELETE /v1/apps/:name': writeOrDryRun,
+  'POST /v1/apps/:name/rollback': writeOrDryRun,
+  'PUT /v1/apps/:name/maintenance': writeOrDryRun,
+  'DELETE /v1/apps/:name/maintenance': writeOrDryRun,
+} as const;
