@@ -107,6 +107,10 @@ export const DryRunSchema = object({
   warnings: array(detail),
   diff: DiffSchema,
   kept: optional(strings('Only with `keep`: paths that keep their current value although the document differs.')),
+  doubtful: optional(
+    strings('Those of `kept` that another document has set, so this one may be meant to revert them.'),
+  ),
+  conflicts: optional(strings('Secrets that both the document and another user have changed since `base` or `input`.')),
 });
 
 export const WriteOrDryRunSchema = Type.Union([WriteSchema, DryRunSchema]);

@@ -15,7 +15,7 @@ import { clusterLevel, type HistoryRow } from '../../state-machine/index.ts';
 import { canonicalConfig } from './canonical.ts';
 import { withGuardParameters } from './guard-query.ts';
 import { inputRoutes, storedInput } from './input-routes.ts';
-import { intentOf, intentSince } from './intent.ts';
+import { disputedValues, intentOf, intentSince, withoutDoubt } from './intent.ts';
 import { packInput } from './packed-input.ts';
 import type { ConfigRollback, Kept } from './state/commands.ts';
 import { readConfigAt } from './state/history.ts';
@@ -56,6 +56,9 @@ const ReplaceQuery = closed({
       minimum: 0,
       description: 'For `keep`: the revision that the document is based on. Only differences from it count as changes.',
     }),
+  ),
+  keepDoubtful: Type.Optional(
+    Type.Boolean({ description: 'If false, `keep` omits what a dry run lists as `doubtful`.' }),
   ),
   input: Type.Optional(Type.Integer({ minimum: 0, description: 'Like `base`, but the ID of an applied file.' })),
 });
@@ -243,9 +246,16 @@ async function replace(
   if (keep === undefined) return send(given, given === own);
   const intent =
     parent === undefined ? intentOf(state, base, keyring) : intentSince(state, storedInput(state, parent), keyring);
-  const { document, kept } = keepCurrent(state, given, { keep: keep.split(',') as Kept[], intent });
+  const { keepDoubtful = true, dryRun } = request.query as { keepDoubtful?: boolean; dryRun?: boolean };
+  const keeping = { keep: keep.split(',') as Kept[], intent };
+  const { document, kept } = keepCurrent(
+    state,
+    given,
+    keepDoubtful ? keeping : { ...keeping, intent: withoutDoubt(state, intent, keyring) },
+  );
+  const disputes = dryRun === true && disputedValues(state, given, keeping, keyring);
   const result = await send(document, given === own && kept.length === 0);
-  return typeof result === 'string' ? result : { ...result, kept };
+  return typeof result === 'string' ? result : { ...result, kept, ...disputes };
 }
 
 function write(

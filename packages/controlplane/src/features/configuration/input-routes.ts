@@ -1,5 +1,5 @@
 /** Routes that read the files which `apply` has submitted. */
-import { FlotillaError, LEVEL_OF } from '@flotilla/shared';
+import { type AppliedInput, FlotillaError, LEVEL_OF } from '@flotilla/shared';
 import { closed } from '@flotilla/shared/schema';
 import type { FastifyInstance } from 'fastify';
 import Type from 'typebox';
@@ -15,7 +15,7 @@ const InputsQuery = closed({
   id: Type.Optional(Type.Integer({ minimum: 0, description: 'Also return the content of this input.' })),
 });
 
-export function storedInput(state: ReadonlyState, id: number): Input {
+export function storedInput(state: ReadonlyState, id: number): Input & AppliedInput {
   const row = state.inputs.get(String(id));
   if (row === undefined) throw new FlotillaError('NOT_FOUND', `input ${id} is not stored`);
   return row;

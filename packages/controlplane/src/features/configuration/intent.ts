@@ -2,57 +2,124 @@
  * Determines which certificates, secrets and backend states the author of a document meant to change. See
  * `state/keep-current.ts`.
  */
-import type { Config } from '@flotilla/shared';
+import type { AppliedInput, Config, SecretConfig } from '@flotilla/shared';
 import { certificateDigest, certificateFacts } from '@flotilla/shared/runtime';
 import type { Keyring } from '../../secrets/keyring.ts';
 import { backendKey, type ReadonlyState } from '../../state-machine/index.ts';
 import type { HistoryRow, UndoRow } from '../../state/rows.ts';
 import { unpackInput } from './packed-input.ts';
+import type { Kept } from './state/commands.ts';
 import { readConfigAt } from './state/history.ts';
-import type { Intent } from './state/keep-current.ts';
+import { type Intent, keepCurrent } from './state/keep-current.ts';
 import { readHistory } from './state/reads.ts';
 import type { Input } from './state/tables.ts';
 
+/** An intent that also recognizes a secret which both the document and another user have changed. */
+export interface FileIntent extends Intent {
+  contestsSecret(given: SecretConfig): boolean;
+}
+
 /** Treats exactly the differences from the file's previous input as intended. */
-export function intentSince(state: ReadonlyState, input: Input, keyring: Keyring): Intent {
-  const edits = editsOf(unpackInput(input));
-  const secrets = new Map(input.secrets.map(({ name, value }) => [name, value]));
+export function intentSince(state: ReadonlyState, input: Input & AppliedInput, keyring: Keyring): FileIntent {
+  const content = unpackInput(input);
+  const edits = editsOf(content);
+  const since = secretsSince(state, input.secrets, keyring);
   return {
     ...edits,
     changesCertificate: ({ name, certPem }) => edits.changesCertificate({ name, certPem: certificateDigest(certPem) }),
-    changesSecret({ name, value }) {
-      const [wanted, current, previous] = [value, state.secrets.get(name)?.value, secrets.get(name)].map((text) => {
-        const opened = text === undefined ? null : keyring.open(name, text, 'secret');
-        return opened?.ok ? opened.text : null;
-      });
-      return wanted === null || wanted === current || wanted !== previous;
+    changesSecret: since.changesSecret,
+    contestsSecret(given) {
+      const isListed = ({ name }: SecretConfig): boolean => name === given.name;
+      if (input.secrets.some(isListed) || !content.secrets.some(isListed)) return since.contestsSecret(given);
+      // The input had only a placeholder, which stood for the value of that time.
+      const then = readConfigAt(state, input.result.revision);
+      return then !== undefined && secretsSince(state, then.secrets, keyring).contestsSecret(given);
     },
   };
 }
 
 /** `base` is the revision that the document is based on, if known. */
-export function intentOf(state: ReadonlyState, base: number | undefined, keyring: Keyring): Intent {
+export function intentOf(state: ReadonlyState, base: number | undefined, keyring: Keyring): FileIntent {
   const original = base === undefined ? undefined : readConfigAt(state, base);
   const history = readHistory(state);
   const intent = original === undefined ? inferredIntent(state, history) : editsOf(original);
+  const since = original && secretsSince(state, original.secrets, keyring);
   return {
     changesCertificate: (given) =>
       certificatePast(state, history, given.name).undone.includes(given.certPem) || intent.changesCertificate(given),
     changesState: (pool, id, wanted) =>
       statePast(state, history, backendKey(pool, id)).undone.includes(wanted) || intent.changesState(pool, id, wanted),
-    changesSecret({ name, value }) {
-      // Ciphertexts cannot be compared, because they differ after a rotation of the encryption key.
-      const textOf = (secret: { readonly value: string } | null | undefined): Value => {
-        if (!secret) return secret;
-        const opened = keyring.open(name, secret.value, 'secret');
-        return opened.ok ? opened.text : null;
-      };
-      const [wanted, current] = [textOf({ value }), textOf(state.secrets.get(name))];
-      if (wanted === null || wanted === current) return true;
-      const { undone, changes } = pastOf(history, current, ({ secrets }) => textOf(secrets?.[name]));
+    changesSecret(given) {
+      const wanted = textOf(given, keyring);
+      if (wanted === null || wanted === textOf(state.secrets.get(given.name), keyring)) return true;
+      const { undone, changes } = secretPast(state, history, given.name, keyring);
       if (undone.includes(wanted)) return true;
-      if (original === undefined) return !changes.some(({ before }) => before === wanted);
-      return textOf(original.secrets.find((secret) => secret.name === name)) !== wanted;
+      return since?.changesSecret(given) ?? !changes.some(({ before }) => before === wanted);
+    },
+    contestsSecret: (given) => since?.contestsSecret(given) ?? false,
+  };
+}
+
+/**
+ * Narrows an intent, so that it keeps only what is certainly stale: a value that operators have replaced since a whole
+ * document last changed it. A document with any other value may be an older file, but may also revert that change.
+ */
+export function withoutDoubt(state: ReadonlyState, intent: Intent, keyring: Keyring): Intent {
+  const history = readHistory(state);
+  const isDoubtful = ({ changes }: Past, wanted: Value): boolean => {
+    const at = changes.findIndex(({ action }) => action === 'config.replace');
+    return at >= 0 && !changes.slice(0, at).some(({ before }) => before === wanted);
+  };
+  return {
+    changesCertificate: (given) =>
+      intent.changesCertificate(given) ||
+      (given.certPem !== state.certificates.get(given.name)?.certPem &&
+        isDoubtful(certificatePast(state, history, given.name), given.certPem)),
+    changesState: (pool, id, wanted) =>
+      intent.changesState(pool, id, wanted) || isDoubtful(statePast(state, history, backendKey(pool, id)), wanted),
+    changesSecret: (given) =>
+      intent.changesSecret(given) ||
+      isDoubtful(secretPast(state, history, given.name, keyring), textOf(given, keyring)),
+  };
+}
+
+/** Returns the paths of the values about which a dry run with `keep` cannot decide alone. */
+export function disputedValues(
+  state: ReadonlyState,
+  document: unknown,
+  { keep, intent }: { readonly keep: readonly Kept[]; readonly intent: FileIntent },
+  keyring: Keyring,
+): { doubtful: string[]; conflicts: string[] } {
+  const conflicts: string[] = [];
+  const changesSecret = (given: SecretConfig): boolean => {
+    if (intent.contestsSecret(given)) conflicts.push(`secrets.${given.name}`);
+    return intent.changesSecret(given);
+  };
+  const { kept } = keepCurrent(state, document, { keep, intent: { ...intent, changesSecret } });
+  if (kept.length === 0) return { doubtful: [], conflicts };
+  const stale = new Set(keepCurrent(state, document, { keep, intent: withoutDoubt(state, intent, keyring) }).kept);
+  return { doubtful: kept.filter((path) => !stale.has(path)), conflicts };
+}
+
+/** Ciphertexts cannot be compared, because they differ after a rotation of the encryption key. */
+function textOf(secret: SecretConfig | null | undefined, keyring: Keyring): Value {
+  if (!secret) return secret;
+  const opened = keyring.open(secret.name, secret.value, 'secret');
+  return opened.ok ? opened.text : null;
+}
+
+function secretsSince(state: ReadonlyState, original: readonly SecretConfig[], keyring: Keyring) {
+  const byName = new Map(original.map((secret) => [secret.name, secret]));
+  const valuesOf = (given: SecretConfig): Value[] =>
+    [given, state.secrets.get(given.name), byName.get(given.name)].map((secret) => textOf(secret, keyring));
+  return {
+    changesSecret: (given: SecretConfig): boolean => {
+      const [wanted, current, previous] = valuesOf(given);
+      return wanted === null || wanted === current || wanted !== previous;
+    },
+    contestsSecret: (given: SecretConfig): boolean => {
+      const values = valuesOf(given);
+      return !values.includes(null) && new Set(values).size === values.length;
     },
   };
 }
@@ -89,6 +156,9 @@ const certificatePast = (state: ReadonlyState, history: History, name: string): 
   pastOf(history, state.certificates.get(name)?.certPem, ({ certificates }) =>
     certificates?.[name] === null ? null : certificates?.[name]?.certPem,
   );
+
+const secretPast = (state: ReadonlyState, history: History, name: string, keyring: Keyring): Past =>
+  pastOf(history, textOf(state.secrets.get(name), keyring), ({ secrets }) => textOf(secrets?.[name], keyring));
 
 const statePast = (state: ReadonlyState, history: History, key: string): Past =>
   pastOf(history, state.backends.get(key)?.config.state, ({ backends }) =>

@@ -67,6 +67,32 @@ describe.each(['known', 'unknown'])('when the revision of the document is %s', (
   });
 });
 
+const preview = (query: string, document: object) =>
+  write(`/v1/config?dryRun=true&keep=certificates,states${query}`, document);
+const withUsers = (value: string) => ({ ...documentWith('enabled'), secrets: [{ name: 'users', value }] });
+
+it('lists a kept value as doubtful only if another document has replaced it', async () => {
+  await write('/v1/config', withUsers('alice'));
+  await write('/v1/secrets/users', { value: 'rotated' });
+  await write('/v1/pools/api/backends/b1', { state: 'maintenance' }, 'PATCH');
+  const state = 'pools.api.backends.b1.state';
+  expect(await preview('', withUsers('alice'))).toMatchObject({ kept: ['secrets.users', state], doubtful: [] });
+  const later = { ...withUsers('alice, guest'), certificates: [{ name: 'shop', ...TWO }] };
+  await write('/v1/config?keep=states', later);
+  expect((await preview('', withUsers('alice'))).doubtful).toEqual(['certificates.shop', 'secrets.users']);
+  await write('/v1/config?keep=certificates,states&keepDoubtful=false', withUsers('alice'));
+  expect((await preview('', withUsers('alice'))).kept).toEqual([state]);
+});
+
+it('lists a secret as a conflict only if both sides have changed it differently', async () => {
+  const { revision } = await write('/v1/config', withUsers('first'));
+  const conflicts = async (value: string) => (await preview(`&base=${revision}`, withUsers(value))).conflicts;
+  expect(await conflicts('edited')).toEqual([]);
+  await write('/v1/secrets/users', { value: 'second' });
+  const results = await Promise.all(['first', 'second', '(kept)', 'edited'].map(conflicts));
+  expect(results).toEqual([[], [], [], ['secrets.users']]);
+});
+
 it('replaces everything without `keep`, as released versions do', async () => {
   await write('/v1/config', documentWith('enabled'));
   expect(await current()).toEqual({ state: 'enabled', weight: 100, isRenewed: false });
