@@ -9,6 +9,8 @@ export interface CertificateContext extends Pick<Document, 'listeners' | 'certif
   readonly nowMs: number;
   /** False for a certificate that its owner can remove at any time, such as that of another app. */
   readonly mayShare: (certificate: Certificate) => boolean;
+  /** Settings for a certificate that is ordered anyway. Unlike the `acme` of an app, they cause no order. */
+  readonly orderSettings?: App['acme'];
 }
 
 export interface CertificateChoice {
@@ -28,7 +30,7 @@ export function chooseCertificate(app: App, host: string, context: CertificateCo
   if (covering.length > 0) return using(...covering);
   const shared = context.certificates.filter(context.mayShare);
   const ordered = shared.find(({ acme }) => acme?.domains.length === 1 && acme.domains[0] === host);
-  if (ordered !== undefined) return withOrder(ordered, host, app.acme);
+  if (ordered !== undefined) return withOrder(ordered, host, app.acme ?? context.orderSettings);
   // Only certificates that a listener presents are candidates, because others may be client certificates for backends.
   const presented = new Set(context.listeners.flatMap(({ tls }) => tls?.certificates ?? []));
   const isUsable = (item: Certificate): boolean => Boolean(item.acme) || (!app.acme && !isExpired(item, context.nowMs));
@@ -48,13 +50,14 @@ function currentCertificate(shared: readonly Certificate[], host: string, { list
   return current === undefined ? using() : using(current);
 }
 
-function newOrder(app: App, host: string, { certificates }: CertificateContext): CertificateChoice {
+function newOrder(app: App, host: string, { certificates, orderSettings }: CertificateContext): CertificateChoice {
+  const settings = app.acme ?? orderSettings;
   if (isAddress(host)) throw new PlacementError('acme-for-address', `needs a host name, but ${host} is an address`);
-  const acme: Acme = { ...sharedAccount(certificates, app.acme?.directory), domains: [host] };
-  if (!isPublicName(host) && isLetsEncrypt(app.acme?.directory ?? acme.directory))
+  const acme: Acme = { ...sharedAccount(certificates, settings?.directory), domains: [host] };
+  if (!isPublicName(host) && isLetsEncrypt(settings?.directory ?? acme.directory))
     throw new PlacementError('private-name', `no public CA issues certificates for ${host}`);
   const name = freeName(host, namesOf([...certificates, ...(app.certificates ?? [])]));
-  return withOrder({ name, acme }, host, app.acme);
+  return withOrder({ name, acme }, host, settings);
 }
 
 /** Without a directory, the cluster uses Let's Encrypt. */

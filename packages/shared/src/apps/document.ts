@@ -26,8 +26,11 @@ export interface Listener {
   readonly addresses?: readonly string[];
   readonly tls?: {
     readonly certificates: readonly string[];
+    readonly clientCa?: string | null;
+    readonly clientAuth?: string;
     readonly certificateByName?: Readonly<Record<string, string>>;
   } | null;
+  readonly trustedProxies?: readonly string[];
   readonly allow?: readonly string[];
   readonly deny?: readonly string[];
   readonly filters?: readonly Filter[];

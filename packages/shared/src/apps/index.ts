@@ -3,9 +3,11 @@
  * about apps. `choosePlacement` reads the cluster, `expandApp` builds the resources, and `replaceResources` puts them in.
  */
 export * from './certificates.ts';
+export * from './describe.ts';
 export * from './document.ts';
 export * from './expand.ts';
 export * from './hosts.ts';
 export * from './placement.ts';
 export * from './resources.ts';
 export * from './schema.ts';
+export * from './site-view.ts';

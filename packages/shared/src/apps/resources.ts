@@ -1,5 +1,5 @@
 /** Finds the resources of one site in a configuration, and replaces them without touching those of other sites. */
-import { coversHost, isForOtherHost, refusesAll } from '../route-order/index.ts';
+import { coversHost, hidesRoute, isForOtherHost, refusesAll } from '../route-order/index.ts';
 import {
   type Certificate,
   type Document,
@@ -106,9 +106,18 @@ function withCertificates(tls: Tls, gone: readonly string[], part: Listener | un
 function withRoutesOf(routes: readonly Route[], host: string, own: readonly Route[]): readonly Route[] {
   const lastAt = routes.findLastIndex((route) => isForHost(route, host));
   if (lastAt === -1) return own.length === 0 ? routes : routes.toSpliced(positionFor(routes, host), 0, ...own);
-  const ahead = routes.slice(0, lastAt).filter((route) => !isForHost(route, host));
-  return [...ahead, ...own, ...routes.slice(lastAt + 1)];
+  const old = routes.flatMap((route, at) => (isForHost(route, host) ? { route, at } : []));
+  // A route that stays keeps its side of the routes for many hosts. A new one goes to the place of its successor.
+  const places = new Map<number, Route[]>();
+  let place = lastAt;
+  for (const route of own.toReversed()) {
+    place = old.findLast((other) => other.at <= place && hasSameRequests(other.route, route))?.at ?? place;
+    places.set(place, [route, ...(places.get(place) ?? [])]);
+  }
+  return routes.flatMap((route, at) => (isForHost(route, host) ? (places.get(at) ?? []) : route));
 }
+
+const hasSameRequests = (a: Route, b: Route): boolean => hidesRoute(a, b) && hidesRoute(b, a);
 
 /**
  * A new host goes ahead of the routes for many hosts, so that it gets all of its requests. It stays behind leading

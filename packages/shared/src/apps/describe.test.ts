@@ -1,0 +1,86 @@
+/** Tests how a running site is read as an app. `test/integration/expose-model.test.ts` compares the responses. */
+import { expect, it } from 'vitest';
+import { validateConfig } from '../schema/index.ts';
+import { CERTIFICATE_ONE } from '../testing/index.ts';
+import { choosePlacement, describeSite, type Document, expandApp, replaceResources, validateApp } from './index.ts';
+
+const match = { host: 'a.test' };
+const web = (...routes: object[]) => ({ name: 'web', port: 80, protocol: 'http', routes });
+const secure = (...routes: object[]) => ({
+  name: 'secure',
+  port: 443,
+  protocol: 'https',
+  tls: { certificates: ['one'] },
+  routes,
+});
+const TO_HTTPS = { match, redirect: { scheme: 'https' } };
+const OFFICE = [{ type: 'deny', when: { not: [{ clientIp: ['10.0.0.0/8'] }] } }];
+
+function stored(document: object): Document {
+  const result = validateConfig(document);
+  if (!result.ok) throw new Error(JSON.stringify(result.errors));
+  return result.config;
+}
+
+function cluster(...listeners: object[]): Document {
+  const pools = [
+    { name: 'shop', backends: [{ id: 'b1', address: '10.0.0.1:80', weight: 7 }], upstream: { tls: {} } },
+    { name: 'chat', backends: [] },
+  ];
+  return stored({ listeners, pools, certificates: [{ name: 'one', ...CERTIFICATE_ONE }] });
+}
+
+function takeOver(document: Document) {
+  const described = describeSite(document, match.host);
+  if (!described.ok) throw new Error(described.reason);
+  const { app } = described;
+  expect(validateApp(app)).toMatchObject({ ok: true });
+  const context = { nowMs: 0, mayShare: () => true, isIssued: () => true, ownerOfListener: () => undefined };
+  const resources = expandApp(app, choosePlacement(app, { ...document, ...context }), { keepsNames: true });
+  return { ...described, document: stored(replaceResources(document, resources, resources)) };
+}
+
+it.each([
+  ['plain HTTP', [web({ match, pool: 'shop' })], { app: 'shop', plainHttp: true }],
+  ['a redirect', [web(TO_HTTPS), secure({ match, pool: 'shop' })], { certificate: 'one' }],
+  ['only HTTPS', [web({ pool: 'chat' }), secure({ match, pool: 'shop' })], { httpPort: null }],
+  [
+    'a second pool',
+    [web({ match: { ...match, pathPrefix: '/ws' }, pool: 'chat' }, { match, pool: 'shop', filters: OFFICE })],
+    { pools: [{ name: 'chat' }], routes: [{ pool: 'chat' }, { filters: OFFICE }] },
+  ],
+  [
+    'a rule for all hosts between its routes',
+    [
+      web(
+        { match: { ...match, pathPrefix: '/admin/up' }, pool: 'shop' },
+        { match: { pathPrefix: '/admin' }, respond: { status: 403 } },
+        { match, pool: 'shop' },
+      ),
+    ],
+    { routes: [{ match: { pathPrefix: '/admin/up' } }] },
+  ],
+])('describes a site with %s as an app that expands to the same configuration', (_, listeners, fields) => {
+  const before = cluster(...listeners);
+  const { app, document } = takeOver(before);
+  expect(app).toMatchObject(fields);
+  expect(document).toEqual(before);
+});
+
+it('copies the routes for all hosts that serve a name, and leaves their pools to the cluster', () => {
+  const { app, notes } = takeOver(cluster(web({ name: 'ws', match: { path: '/ws' }, pool: 'chat' }, { pool: 'shop' })));
+  const routes = [{ match: { path: '/ws' }, pool: 'chat' }, { pool: 'shop' }];
+  expect(app).toEqual({ app: 'a-test', hosts: ['a.test'], plainHttp: true, routes });
+  expect(notes).toEqual(['shop', 'chat'].map((name) => `pool ${name} is shared, so the app only uses it`));
+});
+
+it.each([
+  ['no route serves a.test', [web({ respond: { status: 404 } })]],
+  ['listener web has other routes', [web({ match, pool: 'shop' }), secure({ match, pool: 'shop' })]],
+  ['status 308', [web({ match, redirect: { scheme: 'https', status: 301 } }), secure({ match, pool: 'shop' })]],
+  ['listeners web and b', [web({ match, pool: 'shop' }), { ...web({ match, pool: 'shop' }), name: 'b', port: 81 }]],
+  ['routes[0] of listener web hides', [web({ pool: 'chat' }, { match, pool: 'shop' })]],
+])('does not describe a site that an app cannot express: %s', (reason, listeners) => {
+  const described = describeSite(cluster(...listeners), match.host);
+  expect(described).toEqual({ ok: false, reason: expect.stringContaining(reason) });
+});

@@ -1,0 +1,142 @@
+/** The inverse of `expandApp`: reads a running site as an app. Applying that app changes no response. */
+import { accessFilters, admitsRequests, isProtected } from '../route-order/index.ts';
+import { PoolSchema } from '../schema/pools/pool.ts';
+import { RouteSchema } from '../schema/routes/route.ts';
+import { omitDefaults } from '../traversal.ts';
+import { covers } from './certificates.ts';
+import { type Document, freeName, type Listener, namesOf, type Pool, type Route } from './document.ts';
+import { isForHost, servesHttp } from './hosts.ts';
+import { type App, DEFAULT_PORTS } from './schema.ts';
+import { asRuleOf, isPoolShared, leadingRefusals, poolsOf, type SiteView, viewOf } from './site-view.ts';
+
+export type SiteDescription =
+  | {
+      readonly ok: true;
+      /** It has only the fields that differ from the defaults of an app, so none of them may be omitted. */
+      readonly app: App;
+      /** What the site uses, but the app does not own: the rules of listeners, and shared pools. */
+      readonly notes: readonly string[];
+    }
+  | { readonly ok: false; readonly reason: string };
+
+/** The status of a request for which a listener has no route. */
+const NO_ROUTE_STATUS = 503;
+
+/** `document` must have its defaults, as the API returns it. `host` must be canonical. */
+export function describeSite(document: Document, host: string): SiteDescription {
+  const all = document.listeners.filter(servesHttp).map((listener) => viewOf(listener, host));
+  const named = all.filter(({ listener }) => listener.routes.some((route) => isForHost(route, host)));
+  const serving = all.filter(({ routes }) => routes.some(admitsRequests));
+  const views = named.some((view) => !onlyUpgrades(view)) ? named : [...new Set([...named, ...serving])];
+  const [plain, secure] = ['http', 'https'].map((scheme) => views.filter((view) => view.listener.protocol === scheme));
+  const view = secure?.[0] ?? plain?.[0];
+  if (view === undefined) return { ok: false, reason: `no route serves ${host}` };
+  const crowded = [plain, secure].find((group = []) => group.length > 1);
+  if (crowded !== undefined) {
+    const names = crowded.map(({ listener }) => listener.name).join(' and ');
+    return { ok: false, reason: `listeners ${names} serve ${host}, but an app has one port for each scheme` };
+  }
+  const { listener, main = { match: { host } } } = view;
+  const mainAt = listener.routes.indexOf(main);
+  if (!isForHost(main, host) && listener.routes.slice(mainAt).some((route) => isForHost(route, host)))
+    return { ok: false, reason: `routes[${mainAt}] of listener ${listener.name} hides routes of ${host}` };
+  const redirecting = listener.tls ? (plain?.[0] ?? all.find((other) => redirectsTo(other, listener))) : undefined;
+  if (redirecting !== undefined && !redirectsTo(redirecting, listener)) {
+    const wanted = `redirects all requests to port ${listener.port} with status 308`;
+    const reason = `listener ${redirecting.listener.name} has other routes for ${host} than an app with HTTPS, which ${wanted}`;
+    return { ok: false, reason };
+  }
+  const addresses = [listener, redirecting?.listener].flatMap((item) => item?.addresses?.slice(0, 1) ?? []);
+  if (named.length === 0 && new Set(addresses).size > 1)
+    return { ok: false, reason: `HTTP and HTTPS serve ${host} on different addresses, but an app has one` };
+  const { fields, notes } = contentOf(document, view);
+  const ports = portsOf(listener, redirecting?.listener);
+  const address = new Set(addresses).size === 1 && { address: addresses[0] ?? null };
+  const { app: name, ...content } = fields;
+  const app = { app: name, hosts: [host], ...ports, ...address, ...certificateOf(document, view), ...content };
+  return { ok: true, app, notes };
+}
+
+const onlyUpgrades = ({ routes, main, host }: SiteView): boolean =>
+  main?.redirect?.scheme === 'https' && routes.every((route) => route === main || !isForHost(route, host));
+
+/** Whether the view has nothing but the redirect that `expandApp` would write. */
+function redirectsTo(view: SiteView, https: Listener): boolean {
+  if (view.listener.protocol !== 'http' || !onlyUpgrades(view)) return false;
+  const { main = {}, routes, host } = view;
+  // The redirect of an app would precede the other routes for many hosts.
+  if (!isForHost(main, host) && routes.length > leadingRefusals(view).length + 1) return false;
+  const { name: _name, match: _match, redirect, ...rest } = shortRoute(main);
+  const { scheme: _scheme, port = DEFAULT_PORTS.https, ...other } = redirect ?? {};
+  return port === https.port && Object.keys({ ...rest, ...other }).length === 0;
+}
+
+function portsOf({ tls, port }: Listener, redirecting: Listener | undefined): Partial<App> {
+  const httpPort = tls ? (redirecting?.port ?? null) : port;
+  return {
+    ...(!tls && { plainHttp: true }),
+    ...(httpPort !== DEFAULT_PORTS.http && { httpPort }),
+    ...(tls && port !== DEFAULT_PORTS.https && { httpsPort: port }),
+  };
+}
+
+/** A certificate that was ordered for this host alone needs no field, and then belongs to the app. */
+function certificateOf({ certificates }: Document, { listener: { tls }, host }: SiteView): Partial<App> {
+  if (!tls) return {};
+  const presented = certificates.filter(({ name }) => tls.certificates.includes(name));
+  const ordered = certificates.find(({ acme }) => acme?.domains.length === 1 && acme.domains[0] === host);
+  if (ordered !== undefined && presented.includes(ordered)) return {};
+  const covering = presented.find((certificate) => covers(certificate, host));
+  return { certificate: tls.certificateByName?.[host] ?? covering?.name ?? tls.certificates[0] ?? null };
+}
+
+function contentOf(document: Document, view: SiteView) {
+  const { host, listener, main } = view;
+  // `replaceResources` leaves the routes for many hosts in front that precede the site's last route now.
+  const lastOwnAt = view.routes.findLastIndex((route) => isForHost(route, host));
+  const copiedFrom = lastOwnAt === -1 ? leadingRefusals(view).length : lastOwnAt;
+  const taken = view.routes.filter((route, at) => at >= copiedFrom || isForHost(route, host));
+  const used = new Set(taken.flatMap(poolsOf));
+  const pools = document.pools.filter(({ name }) => used.has(name));
+  const own = pools.filter(({ name }) => !isPoolShared(document, name, host));
+  const mainPool = own.find(({ name }) => name === main?.pool);
+  const further = own.filter((pool) => pool !== mainPool).map(shortPool);
+  const routes = taken.map((route) => shortRoute(asRuleOf(host, route)));
+  if (main === undefined) routes.push({ respond: { status: NO_ROUTE_STATUS } });
+  else if (mainPool !== undefined && Object.keys(routes.at(-1) ?? {}).length === 1) routes.pop();
+  // The app gets the name of its pool, which thus keeps its verdicts and sessions.
+  const { name, ...settings } = mainPool ? shortPool(mainPool) : { name: freeName(host, namesOf(document.pools)) };
+  const staying = view.routes.filter((route) => !taken.includes(route));
+  const notes = [
+    ...pools
+      .filter((pool) => !own.includes(pool))
+      .map((pool) => `pool ${pool.name} is shared, so the app only uses it`),
+    ...staying.map((route) => {
+      const kind = isProtected(route) ? 'an access rule' : 'a route';
+      return `routes[${listener.routes.indexOf(route)}] of listener ${listener.name} is ${kind} for several hosts, and stays in front of the app`;
+    }),
+  ];
+  if (listener.allow || listener.deny || listener.tls?.clientCa || accessFilters(listener).length > 0)
+    notes.push(`listener ${listener.name} has access rules, which apply to the app only while it uses that listener`);
+  const lists = { ...(routes.length > 0 && { routes }), ...(further.length > 0 && { pools: further }) };
+  return { fields: { app: name, ...settings, ...lists }, notes };
+}
+
+const shortRoute = (route: Route): Route => omitDefaults(RouteSchema, route) as Route;
+
+/** Spells out the fields for which an app has other defaults than a pool. */
+function shortPool(pool: Pool): Pool {
+  const short = {
+    ...(omitDefaults(PoolSchema, pool) as Pool),
+    ...(!pool.discover && !pool.backends?.length && { backends: [] }),
+  };
+  const { protocol = 'http', path = '/', host = null, expectStatus = [] } = pool.health ?? {};
+  const { tls } = pool.upstream ?? {};
+  return {
+    ...short,
+    ...(protocol === 'http' && { health: { ...short.health, path, host, expectStatus } }),
+    ...(tls && {
+      upstream: { ...short.upstream, tls: { ...short.upstream?.tls, serverName: tls.serverName ?? null } },
+    }),
+  };
+}
