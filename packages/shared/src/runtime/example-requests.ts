@@ -1,7 +1,14 @@
 /** Builds requests that meet given conditions, as evidence for a warning about routes. */
 import { BlockList } from 'node:net';
 import { configuredPathKey } from '../http/index.ts';
-import { type AnyConditions, coversHost, coversPath, requestSet } from '../route-order/index.ts';
+import {
+  accessFilters,
+  type AnyConditions,
+  type AnyRoute,
+  coversHost,
+  coversPath,
+  requestSet,
+} from '../route-order/index.ts';
 import { Regex, regexError } from './regex.ts';
 
 type Values = Readonly<Record<string, string>>;
@@ -17,7 +24,18 @@ export interface ExampleRequest {
   readonly cookie: Values;
 }
 
-const ANY_CLIENT = '203.0.113.1';
+/** A client that no rule names. Its network is reserved for benchmarks (RFC 2544), so even examples do not use it. */
+const ANY_CLIENT = '198.19.0.1';
+const ANY_HOST = 'any.example';
+export const ANY_REQUEST: ExampleRequest = {
+  host: ANY_HOST,
+  path: '/',
+  method: 'GET',
+  clientIp: ANY_CLIENT,
+  header: {},
+  query: {},
+  cookie: {},
+};
 /** Example requests use at most this many values of a condition's list, such as `clientIp`. */
 const TRIED_MAX_COUNT = 4;
 const VALUE_KINDS = ['header', 'query', 'cookie'] as const;
@@ -29,10 +47,7 @@ export function* candidateRequests(all: readonly AnyConditions[]): Generator<Exa
   const sets = all.map((conditions) => requestSet(conditions));
   const tried = (of: (conditions: AnyConditions) => readonly string[] | string | null | undefined): string[] =>
     all.flatMap((conditions) => [of(conditions) ?? []].flat().slice(0, TRIED_MAX_COUNT));
-  const hosts = [
-    ...tried(({ hostRegex }) => hostRegex).map(sampleOf),
-    ...sets.flatMap(({ host }) => (host === '*' ? 'any.example' : host.replace('*', 'any'))),
-  ].filter((host) => sets.every((set) => coversHost(set.host, host)));
+  const hosts = exampleHosts(all).filter((host) => sets.every((set) => coversHost(set.host, host)));
   const endings = [...tried(({ pathRegex }) => pathRegex).map(sampleOf), ...tried(({ pathSuffix }) => pathSuffix)];
   const starts = [...sets.map(({ path }) => path), ...endings.filter((ending) => ending.startsWith('/'))];
   const paths = [
@@ -42,13 +57,25 @@ export function* candidateRequests(all: readonly AnyConditions[]): Generator<Exa
     ),
   ].filter((path) => sets.every((set) => coversPath(set, { path, isExact: true })));
   const methods = ['GET', ...tried((each) => each.method ?? each.methods), 'POST', 'DELETE'];
-  const clients = [ANY_CLIENT, ...tried(({ clientIp }) => clientIp).map((cidr) => cidr.replace(/\/.*/, ''))];
+  const clients = [ANY_CLIENT, ...tried(({ clientIp }) => clientIp).map((cidr) => exampleClient([cidr]))];
   const values = { header: valuesOf(all, 'header'), query: valuesOf(all, 'query'), cookie: valuesOf(all, 'cookie') };
   for (const clientIp of new Set(clients))
     for (const method of new Set(methods.map((name) => name.toUpperCase())))
       for (const host of new Set(hosts))
         for (const path of new Set(paths)) yield { host, path, method, clientIp, ...values };
 }
+
+/** Returns host names that may each meet one of the conditions. */
+export const exampleHosts = (all: readonly AnyConditions[]): string[] => [
+  ...all.flatMap(({ hostRegex }) => (hostRegex ? sampleOf(hostRegex) : [])),
+  ...all.map((conditions) => requestSet(conditions).host.replace(/^\*$/, ANY_HOST).replace('*', 'any')),
+];
+
+export const exampleClient = ([cidr = ANY_CLIENT]: readonly string[]): string => cidr.replace(/\/.*/, '');
+
+/** Returns the conditions that exempt requests from a route or its access filters. These are the likeliest to lose a rule. */
+export const exceptionsOf = (owner: Pick<AnyRoute, 'match' | 'filters'>): AnyConditions[] =>
+  [owner.match, ...accessFilters(owner).map(({ when }) => when)].flatMap((conditions) => conditions?.not ?? []);
 
 function valuesOf(all: readonly AnyConditions[], kind: (typeof VALUE_KINDS)[number]): Values {
   const patterns = all.flatMap((conditions) => Object.entries(conditions[`${kind}Regex`] ?? {}));

@@ -1,5 +1,6 @@
 /** Shared code that needs libraries, I/O or the clock, such as logging, sockets and certificate parsing. */
 export { certificateDigest } from './certificate-digest.ts';
+export * from './access-warnings.ts';
 export * from './aligned-interval.ts';
 export * from './backend-tls.ts';
 export * from '../certificate-facts.ts';

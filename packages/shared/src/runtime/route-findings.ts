@@ -18,12 +18,21 @@ import {
   undercutsRule,
 } from '../route-order/index.ts';
 import { spliceBetween } from '../splice.ts';
-import { candidateRequests, type ExampleRequest, exampleText, meets } from './example-requests.ts';
+import {
+  ANY_REQUEST,
+  candidateRequests,
+  type ExampleRequest,
+  exampleText,
+  exceptionsOf,
+  meets,
+} from './example-requests.ts';
 import { OverlapIndex, type PlacedRoute } from './overlap-index.ts';
 
 export interface RoutedListener {
   readonly protocol: string;
   readonly port: number;
+  readonly allow?: readonly string[];
+  readonly tls?: { readonly clientCa?: string | null; readonly clientAuth?: string } | null;
   readonly filters?: readonly AnyFilter[];
   readonly routes: readonly AnyRoute[];
 }
@@ -42,13 +51,28 @@ const STEPS_MAX_COUNT = 2_000_000;
 const PAIRED_MAX_COUNT = 6;
 const STEPS_PER_EXAMPLE_COUNT = 20;
 
-/** With the scope `changed`, problems among the routes that `previous` already had are not searched. */
+export interface FindingOptions {
+  /** With `changed`, problems among the routes that the previous listener already had are not searched. */
+  readonly scope?: 'all' | 'changed';
+  /**
+   * A site with another pool does not need the filters of the default route that has served its name so far. The caller
+   * must then check whether the two pools share a backend.
+   */
+  readonly allowsOtherSites?: boolean;
+}
+
+/** The routes that overlap a previous route after the change, and the exceptions in their conditions. */
+interface Surroundings {
+  readonly now: readonly PlacedRoute[];
+  readonly exceptions: readonly AnyConditions[];
+}
+
 export function routeFindings(
   listener: RoutedListener,
   previous?: RoutedListener,
-  scope: 'all' | 'changed' = 'all',
+  { scope = 'all', allowsOtherSites = false }: FindingOptions = {},
 ): RouteFinding[] {
-  return new Analysis(listener, previous ?? { ...listener, routes: [] })
+  return new Analysis(listener, previous ?? { ...listener, routes: [] }, allowsOtherSites)
     .findings(scope)
     .take(FINDINGS_MAX_COUNT)
     .toArray();
@@ -61,9 +85,11 @@ class Analysis {
   readonly #before: OverlapIndex;
   /** The access filters of the previous listener that were changed or removed. */
   readonly #dropped: readonly AnyFilter[];
+  readonly #allowsOtherSites: boolean;
   #stepsCount = 0;
 
-  constructor(listener: RoutedListener, previous: RoutedListener) {
+  constructor(listener: RoutedListener, previous: RoutedListener, allowsOtherSites: boolean) {
+    this.#allowsOtherSites = allowsOtherSites;
     this.#listener = listener;
     this.#previous = previous;
     this.#now = new OverlapIndex(listener.routes);
@@ -128,39 +154,59 @@ class Analysis {
       }
   }
 
-  /** Reports one request of a previous route that now lacks its protection. `takers` limits the routes that may have it. */
-  *#losses(old: PlacedRoute, takers?: readonly PlacedRoute[]): Generator<RouteFinding> {
-    if ((!isProtected(old.route) && this.#dropped.length === 0) || this.#isExhausted) return;
+  /** Reports one request of a previous route that now lacks its protection. `changed` limits the routes that may have it. */
+  *#losses(old: PlacedRoute, changed?: readonly PlacedRoute[]): Generator<RouteFinding> {
+    const hasRuleToLose = isProtected(old.route) || this.#dropped.length > 0;
+    if (!hasRuleToLose || this.#isExhausted) return;
     const now = this.#now.overlapping(old.set);
-    const lastAt = now.find(({ route }) => hidesRoute(route, old.route))?.at ?? Infinity;
     const exceptions = [this.#listener, ...now.map(({ route }) => route)].flatMap(exceptionsOf);
-    for (const taker of takers !== undefined && takers.length < now.length ? takers : now) {
-      if (taker.at > lastAt || this.#isExhausted) return;
-      if (!admitsRequests(taker.route) || isDefaultRefusal(old, taker)) continue;
-      const rules = [...missingFilters(taker.route, old.route), ...this.#dropped].map(({ when = {} }) => when);
-      if (refusesAll(old.route)) rules.push({});
-      if (rules.length === 0) continue;
-      const before = this.#before.overlapping(coversRequests(old.set, taker.set) ? taker.set : old.set);
-      if (before.some(({ at, route }) => at < old.at && hidesRoute(route, taker.route))) continue;
-      // A request may have reached the old route only as an exception of an earlier one, which is now gone.
-      const earlier = before.flatMap(({ at, route }) => (at < old.at ? exceptionsOf(route) : []));
-      const hints = combinations(distinct([...exceptions, ...earlier]));
-      for (const extra of rules.flatMap((when) => hints.map((hint) => [when, ...hint])))
-        for (const example of this.#examples([old.set.conditions, taker.set.conditions, ...extra])) {
-          const rule = this.#lostRule(example, old, taker);
-          if (
-            rule === null ||
-            this.#select(before, example)?.at !== old.at ||
-            this.#select(now, example)?.at !== taker.at
-          )
-            continue;
-          const message = `serves ${this.#text(example)} without the ${rule} that has protected it so far`;
-          yield { kind: 'lost', at: taker.at, message, example };
-          return;
-        }
+    // Either list has all routes that matter, so the shorter one is searched.
+    const candidates = changed !== undefined && changed.length < now.length ? changed : now;
+    // No request of the old route gets past a route that matches them all.
+    const lastAt = now.find(({ route }) => hidesRoute(route, old.route))?.at ?? Infinity;
+    yield* candidates
+      .values()
+      .filter((taker) => taker.at <= lastAt && !this.#isExhausted && this.#mayOpen(old, taker))
+      .flatMap((taker) => this.#lossesTo(taker, old, { now, exceptions }))
+      .take(1);
+  }
+
+  /** Whether it counts as a loss if `taker` serves requests of `old` without their rules. */
+  #mayOpen(old: PlacedRoute, taker: PlacedRoute): boolean {
+    if (!admitsRequests(taker.route)) return false;
+    if (!isDefaultFor(old, taker)) return true;
+    // A route that refuses all remaining requests is meant to have others added ahead of it.
+    if (refusesAll(old.route)) return false;
+    const isOtherSite = taker.set.host !== old.set.host && taker.route.pool !== old.route.pool;
+    return !(this.#allowsOtherSites && isOtherSite && this.#dropped.length === 0);
+  }
+
+  /** Yields the example requests that went to `old`, go to `taker` now, and miss a rule there. */
+  *#lossesTo(taker: PlacedRoute, old: PlacedRoute, { now, exceptions }: Surroundings): Generator<RouteFinding> {
+    const missing = [...missingFilters(taker.route, old.route), ...this.#dropped].map(({ when = {} }) => when);
+    if (refusesAll(old.route)) missing.push({});
+    if (missing.length === 0) return;
+    const before = this.#before.overlapping(coversRequests(old.set, taker.set) ? taker.set : old.set);
+    const earlier = before.filter(({ at }) => at < old.at).map(({ route }) => route);
+    const neverReachedOld = earlier.some((route) => hidesRoute(route, taker.route));
+    if (neverReachedOld) return;
+    // A request may have reached the old route only as an exception of an earlier one, which is now gone.
+    const hints = combinations(distinct([...exceptions, ...earlier.flatMap(exceptionsOf)]));
+    const examples = missing
+      .flatMap((when) => hints.map((hint) => [old.set.conditions, taker.set.conditions, when, ...hint]))
+      .values()
+      .flatMap((conditions) => this.#examples(conditions));
+    const hasMoved = (example: ExampleRequest): boolean =>
+      this.#select(before, example)?.at === old.at && this.#select(now, example)?.at === taker.at;
+    for (const example of examples) {
+      const rule = this.#lostRule(example, old, taker);
+      if (rule === null || !hasMoved(example)) continue;
+      const message = `serves ${this.#text(example)} without the ${rule} that has protected it so far`;
+      yield { kind: 'lost', at: taker.at, message, example };
     }
   }
 
+  /** Names the rule that the request misses if it goes to `taker` instead of `old`, or returns null. */
   #lostRule(request: ExampleRequest, old: PlacedRoute, taker: PlacedRoute): string | null {
     const before = { filters: [...applying(this.#previous, request), ...applying(old.route, request)] };
     const now = { filters: [...applying(this.#listener, request), ...applying(taker.route, request)] };
@@ -168,8 +214,20 @@ class Analysis {
     const isReplaced = missingFilters(before, now).length > 0 && coversRequests(old.set, taker.set);
     if (isReplaced || refusesAll(now)) return null;
     const [lost] = missingFilters(now, before);
-    if (lost !== undefined) return `${lost.type} filter`;
-    return refusesAll(old.route) ? `response ${old.route.respond?.status}` : null;
+    if (lost === undefined) return refusesAll(old.route) ? `response ${old.route.respond?.status}` : null;
+    return lost.type !== 'deny' && this.#gainsClientRule(request, old, taker) ? null : `${lost.type} filter`;
+  }
+
+  /** Whether the request newly needs an address or a certificate, which may replace a login as another login may. */
+  #gainsClientRule(request: ExampleRequest, old: PlacedRoute, taker: PlacedRoute): boolean {
+    const outsider = { ...request, clientIp: ANY_REQUEST.clientIp };
+    const rulesOf = (listener: RoutedListener, { route }: PlacedRoute): boolean[] => [
+      listener.allow !== undefined && !meets(outsider, { clientIp: listener.allow as string[] }),
+      Boolean(listener.tls?.clientCa) && listener.tls?.clientAuth !== 'optional',
+      refusesAll({ filters: [...applying(listener, outsider), ...applying(route, outsider)] }),
+    ];
+    const before = rulesOf(this.#previous, old);
+    return rulesOf(this.#listener, taker).some((applies, at) => applies && !before[at]);
   }
 
   *#examples(all: readonly AnyConditions[]): Generator<ExampleRequest> {
@@ -195,10 +253,6 @@ class Analysis {
 const applying = (owner: Pick<AnyRoute, 'filters'>, request: ExampleRequest): AnyFilter[] =>
   accessFilters(owner).flatMap(({ when, ...filter }) => (meets(request, when) ? [filter] : []));
 
-/** Requests that are exempt from a route or a filter are the likeliest to lose it. */
-const exceptionsOf = (owner: Pick<AnyRoute, 'match' | 'filters'>): AnyConditions[] =>
-  [owner.match, ...accessFilters(owner).map(({ when }) => when)].flatMap((conditions) => conditions?.not ?? []);
-
 const distinct = (conditions: readonly AnyConditions[]): AnyConditions[] => [
   ...new Map(conditions.map((each) => [JSON.stringify(each), each])).values(),
 ];
@@ -211,9 +265,6 @@ function combinations<T>(items: readonly T[]): T[][] {
   return [[], ...items.map((item) => [item]), ...pairs];
 }
 
-/** A route that refuses all remaining requests is meant to have others added ahead of it. */
-const isDefaultRefusal = (old: PlacedRoute, taker: PlacedRoute): boolean =>
-  refusesAll(old.route) &&
-  isWholeSite(old.set) &&
-  coversRequests(old.set, taker.set) &&
-  !coversRequests(taker.set, old.set);
+/** Whether `old` took all remaining requests of its hosts, and `taker` takes only a part of them. */
+const isDefaultFor = (old: PlacedRoute, taker: PlacedRoute): boolean =>
+  isWholeSite(old.set) && coversRequests(old.set, taker.set) && !coversRequests(taker.set, old.set);

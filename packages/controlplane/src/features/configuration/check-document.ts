@@ -10,14 +10,13 @@ import {
   rewordMessage,
   type SecretConfig,
 } from '@flotilla/shared';
-import { checkCertificates } from '@flotilla/shared/runtime';
+import { checkCertificates, documentWarnings } from '@flotilla/shared/runtime';
 import { findDnsErrors, findMistakes, validateConfig } from '@flotilla/shared/schema';
 import { parseYaml } from '@flotilla/shared/yaml';
 import { ALL_KEPT, canonicalConfig, KEPT_PLACEHOLDER } from './canonical.ts';
 import { isSealed } from '../../secrets/keyring.ts';
 import { secretSizeError } from '../../secrets/seal-draft.ts';
 import { findContentErrors } from './content-checks.ts';
-import { documentRouteWarnings } from './route-warnings.ts';
 
 export interface DocumentCheck {
   /** Settings that are valid but may be mistakes. */
@@ -51,7 +50,7 @@ export function checkDocument(source: string | object): DocumentCheck {
   return {
     warnings: [
       ...validated.warnings.map(rewordMessage),
-      ...documentRouteWarnings(listeners),
+      ...documentWarnings(validated.config),
       ...findings.warnings,
       ...findMistakes(validated.config, { readSecret }),
     ],

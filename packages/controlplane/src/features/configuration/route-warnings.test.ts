@@ -1,9 +1,14 @@
-/** Tests that a new route takes effect or is refused, also before the cluster has the feature level to place it. */
+/**
+ * Tests that a new route takes effect or is refused, also before the cluster has the feature level to place it, and that
+ * every kind of change warns about a backend that it opens.
+ */
 import { expect, it } from 'vitest';
 import { LEVEL_OF } from '@flotilla/shared';
 import type { Draft } from '../../host/cluster-host.ts';
 import { TestLog } from '../../state-machine/testing/log.ts';
-import { checkSingleRoute } from './route-warnings.ts';
+import { accessWarnings, checkSingleRoute, plannedRouteWarnings, writtenRouteWarnings } from './route-warnings.ts';
+import { planConfigCommand } from './state/config-commands.ts';
+import type { ConfigCommand, PlannedOk } from './state/plan-result.ts';
 
 const SITE = { match: { host: 'shop.test' }, pool: 'api' };
 const ADMIN = { match: { pathPrefix: '/admin' }, pool: 'api' };
@@ -48,4 +53,49 @@ it('accepts a route with a position, its later changes, and a route that nothing
   const put = listenerWith(BEFORE_PLACEMENT, [SITE]);
   expect([put(BLOCK, { before: 'shop.test' }), put(BLOCK_EVERYWHERE)]).toEqual([0, 0]);
   expect(listenerWith(BEFORE_PLACEMENT, [SITE])({ ...SITE, match: { host: 'blog.test' } })).toBe(1);
+});
+
+const WWW = { match: { host: 'www.test' }, pool: 'api' };
+const BLOG = { match: { host: 'blog.test' }, pool: 'blog' };
+const SHARED = { id: 'b1', address: '10.0.0.1:80' };
+const documentWith = (...routes: object[]) => ({
+  listeners: [{ name: 'web', port: 80, protocol: 'http', routes: [BLOCK, SITE, BLOG, ...routes] }],
+  pools: [
+    { name: 'api', backends: [SHARED] },
+    { name: 'blog', backends: [{ id: 'b1', address: '10.0.0.2:80' }] },
+  ],
+});
+const put = (kind: string, name: string, value: object, more = {}) => ({
+  type: 'resource.put',
+  kind,
+  name,
+  value,
+  ...more,
+});
+
+it.each<[string, string, (revision: number) => object]>([
+  ['a document', 'listeners[0].routes[3]', () => ({ type: 'config.replace', document: documentWith(WWW) })],
+  ['a rollback', 'listeners[0].routes[3]', (revision) => ({ type: 'config.rollback', revision })],
+  ['a listener', 'routes[0]', () => put('listener', 'other', { port: 81, protocol: 'http', routes: [SITE] })],
+  ['a route', 'routes[3]', () => put('route', 'www.test', WWW, { listener: 'web' })],
+  ['a pool', 'listeners[0].routes[2]', () => put('pool', 'blog', { backends: [SHARED] })],
+  ['a backend', 'listeners[0].routes[2]', () => put('backend', 'b1', SHARED, { pool: 'blog' })],
+])('warns in the dry run and the write of %s that opens a backend, despite later writes', (_what, path, draftOf) => {
+  const log = new TestLog(LEVEL_OF.routePlacement);
+  log.join('n1');
+  const write = (draft: object): number => {
+    expect(log.run(draft as Draft)).toMatchObject({ ok: true, changed: true });
+    return log.state.meta.revision;
+  };
+  const draft = draftOf(write({ type: 'config.replace', document: documentWith(WWW) })) as Draft;
+  write({ type: 'config.replace', document: documentWith() });
+  const message = expect.stringContaining('/admin without the response 403 that has protected the same backend');
+  const { plan } = planConfigCommand(log.state, { v: 1, ...draft } as ConfigCommand) as PlannedOk;
+  expect(plannedRouteWarnings(log.state, draft, plan)).toEqual([{ path, message }]);
+  expect(accessWarnings(log.state, plan)).toEqual([{ path: expect.stringMatching(/^listeners/), message }]);
+  const revision = write(draft);
+  const undone = write({ type: 'config.replace', document: documentWith() });
+  write({ type: 'config.replace', document: {} });
+  expect(writtenRouteWarnings(log.state, draft, revision)).toEqual([{ path, message }]);
+  expect(writtenRouteWarnings(log.state, draft, undone)).toEqual([]);
 });

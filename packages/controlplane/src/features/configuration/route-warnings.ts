@@ -1,4 +1,4 @@
-/** Reports hidden routes and lost access filters for dry runs and writes. This runs outside the state machine. */
+/** Reports hidden routes and lost access rules for dry runs and writes. This runs outside the state machine. */
 import {
   effectivePosition,
   type ErrorDetail,
@@ -6,99 +6,121 @@ import {
   isForOtherHost,
   isObject,
   isProtected,
-  isWholeSite,
   LEVEL_OF,
   mayOverlap,
   requestSet,
 } from '@flotilla/shared';
-import { type RoutedListener, type RouteFinding, routeFindings } from '@flotilla/shared/runtime';
+import { type AccessView, backendIdentities, changeWarnings, routeFindings } from '@flotilla/shared/runtime';
 import type { Draft } from '../../host/cluster-host.ts';
 import { clusterLevel, type ReadonlyState } from '../../state-machine/index.ts';
 import { heldHint } from '../../state/held-version.ts';
+import type { UndoRow } from '../../state/rows.ts';
+import { backendKey } from '../../state/state.ts';
+import type { ResourcePut } from './state/commands.ts';
 import { planConfigCommand } from './state/config-commands.ts';
-import type { ConfigPlan, ResourceCommand } from './state/plan-result.ts';
+import type { ConfigPlan } from './state/plan-result.ts';
 import { keyOfRoute, routesWithKey } from './state/route-keys.ts';
 import type { StoredRoute } from './state/tables.ts';
 
-const detailsOf = (findings: readonly RouteFinding[], prefix = ''): ErrorDetail[] =>
-  findings.map(({ at, message }) => ({ path: `${prefix}routes[${at}]`, message }));
-
-export const documentRouteWarnings = (listeners: readonly RoutedListener[]): ErrorDetail[] =>
-  listeners.flatMap((listener, at) => detailsOf(routeFindings(listener), `listeners[${at}].`));
-
-/** Returns the listeners that a write of a document or a listener covers, each with the prefix of its paths. */
-function listenersOf(draft: Draft, order: readonly string[] = []): (readonly [name: string, prefix: string])[] {
-  if (draft.type.startsWith('config.')) return order.map((name, at) => [name, `listeners[${at}].`]);
-  return 'kind' in draft && draft.kind === 'listener' ? [[draft.name, '']] : [];
-}
+/** The rows by which a configuration differs from the state: a plan, or the undo record of a revision. */
+type Overlay = Pick<UndoRow, 'listeners' | 'pools' | 'backends' | 'order'>;
 
 /**
  * Returns the warnings about routes and lost protection that a plan causes. `state` is the state before the plan. The paths
  * are those of the resulting document, such as `listeners[1].routes[4]`.
  */
-export function accessWarnings(state: ReadonlyState, plan: ConfigPlan): ErrorDetail[] {
-  return (plan.order['listeners'] ?? state.order.get('listeners') ?? []).flatMap((name, at) => {
-    const next = Object.hasOwn(plan.listeners, name) ? plan.listeners[name] : null;
-    return next ? detailsOf(routeFindings(next, state.listeners.get(name), 'changed'), `listeners[${at}].`) : [];
-  });
-}
+export const accessWarnings = (state: ReadonlyState, plan: ConfigPlan): ErrorDetail[] =>
+  changeWarnings(viewOf(state), viewOf(state, [plan]), { changedPools: poolsIn(plan) });
 
-/** For the dry run of a document or a listener. */
+/** For a dry run. That of a document or a listener also reports the problems that it leaves in place. */
 export function plannedRouteWarnings(state: ReadonlyState, draft: Draft, plan: ConfigPlan): ErrorDetail[] {
-  return listenersOf(draft, plan.order.listeners ?? state.order.get('listeners')).flatMap(([name, prefix]) => {
-    const previous = state.listeners.get(name);
-    const next = Object.hasOwn(plan.listeners, name) ? plan.listeners[name] : previous;
-    return next ? detailsOf(routeFindings(next, previous ?? onPortOf(state, next)), prefix) : [];
-  });
+  const reviews = (name: string): boolean =>
+    'kind' in draft ? draft.kind === 'listener' && draft.name === name : draft.type.startsWith('config.');
+  const after = viewOf(state, [plan]);
+  return relativeTo(draft, after, changeWarnings(viewOf(state), after, { changedPools: poolsIn(plan), reviews }));
 }
 
-/** A listener that is renamed still gets the same requests. */
-function onPortOf(state: ReadonlyState, next: RoutedListener & { readonly addresses?: readonly string[] }) {
-  for (const [, row] of state.listeners.entries())
-    if (row.port === next.port && row.protocol === next.protocol && String(row.addresses) === String(next.addresses))
-      return row;
-  return undefined;
+/** For the write that has created `revision`. Its undo record saves planning it twice, and excludes concurrent writes. */
+export function writtenRouteWarnings(state: ReadonlyState, draft: Draft, revision: number): ErrorDetail[] {
+  const own = state.history.get(String(revision))?.undo;
+  if (own === undefined) return [];
+  const later: Overlay[] = [];
+  for (let at = state.meta.revision; at > revision; ) {
+    const row = state.history.get(String(at));
+    if (row === undefined) return [];
+    later.unshift(row.undo);
+    at = row.previousRevision;
+  }
+  const after = viewOf(state, later);
+  return relativeTo(
+    draft,
+    after,
+    changeWarnings(viewOf(state, [own, ...later]), after, { changedPools: poolsIn(own) }),
+  );
 }
 
-/** Call this before a document or a listener is written, and its result afterwards. That saves planning the write twice. */
-export function watchRoutes(stateOf: () => ReadonlyState, draft: Draft): () => ErrorDetail[] {
-  const covered = () => listenersOf(draft, stateOf().order.get('listeners'));
-  const before = new Map(covered().map(([name]) => [name, stateOf().listeners.get(name)]));
-  return () =>
-    covered().flatMap(([name, prefix]) => {
-      const next = stateOf().listeners.get(name);
-      return next && next !== before.get(name)
-        ? detailsOf(routeFindings(next, before.get(name), 'changed'), prefix)
-        : [];
-    });
+/** The first overlay that has a row decides it. */
+function viewOf(state: ReadonlyState, overlays: readonly Overlay[] = []): AccessView {
+  const rowOf = <P extends keyof Overlay>(part: P, key: string) => {
+    for (const { [part]: rows } of overlays)
+      if (rows !== undefined && Object.hasOwn(rows, key)) return rows[key] as NonNullable<Overlay[P]>[string];
+    return undefined;
+  };
+  const namesOf = (list: string) => rowOf('order', list) ?? state.order.get(list) ?? [];
+  return {
+    listeners: namesOf('listeners').flatMap((name) => rowOf('listeners', name) ?? state.listeners.get(name) ?? []),
+    pools: () => namesOf('pools'),
+    backendsOf(name) {
+      const changed = rowOf('pools', name);
+      const pool = changed === undefined ? state.pools.get(name) : changed;
+      if (!pool) return [];
+      const backends = pool.backends
+        .map((id) => backendKey(name, id))
+        .map((key) => rowOf('backends', key) ?? state.backends.get(key)?.config)
+        .filter((backend) => backend !== undefined);
+      return backendIdentities({ backends, discover: pool.discover ?? null });
+    },
+  };
+}
+
+const poolsIn = ({ pools = {}, backends = {} }: Overlay): Set<string> =>
+  new Set([...Object.keys(pools), ...Object.keys(backends).map((key) => key.slice(0, key.indexOf('/')))]);
+
+/** The paths within a listener that is written, or whose route is, are relative to it. */
+function relativeTo(draft: Draft, { listeners }: AccessView, warnings: readonly ErrorDetail[]): ErrorDetail[] {
+  const written = !('kind' in draft) ? null : draft.kind === 'listener' ? draft.name : draft.listener;
+  const prefix = `listeners[${listeners.findIndex(({ name }) => name === written)}].`;
+  return warnings.map(({ path, message }) => ({ path: path.replace(prefix, ''), message }));
 }
 
 /**
- * Returns the warnings for a write of one route. Throws if the client left the position of a new route open, and the route
- * would not take effect, or only by removing protection.
+ * Throws if the client left the position of a new route open, and the route would not take effect, or only by removing
+ * protection.
  */
-export function checkSingleRoute(state: ReadonlyState, draft: Draft, force: boolean): ErrorDetail[] {
-  if (!('kind' in draft) || draft.kind !== 'route') return [];
-  const { listener = '', name, before } = draft;
-  const command = { v: 1, ...draft } as ResourceCommand;
-  if (before === undefined && clusterLevel(state) < LEVEL_OF.routePlacement) refuseHiddenRoute(state, command);
-  if (isIsolated(state.listeners.get(listener)?.routes ?? [], command)) return [];
+export function checkSingleRoute(state: ReadonlyState, draft: Draft, force: boolean): void {
+  if (draft.type !== 'resource.put' || draft.kind !== 'route' || draft.before !== undefined) return;
+  const command = { v: 1, ...draft } as ResourcePut;
+  if (clusterLevel(state) < LEVEL_OF.routePlacement) refuseHiddenRoute(state, command);
+  const previous = state.listeners.get(draft.listener ?? '');
+  if (force || previous === undefined || !mayOverlapRule(previous.routes, command)) return;
   const planned = planConfigCommand(state, command);
-  const [next] = planned.ok ? Object.values(planned.plan.listeners) : [];
-  if (!planned.ok || !next) return [];
-  const findings = routeFindings(next, state.listeners.get(listener), 'changed');
-  const lost = findings.filter(({ kind }) => kind === 'lost');
-  if (lost.length === 0 || planned.created !== true || before !== undefined || force) return detailsOf(findings);
-  throw new FlotillaError('CONFLICT', `route ${name} would take requests from a protected route; nothing was changed`, {
-    details: detailsOf(lost),
+  const [next] = planned.ok && planned.created === true ? Object.values(planned.plan.listeners) : [];
+  if (!next) return;
+  const details = routeFindings(next, previous, { scope: 'changed', allowsOtherSites: true })
+    .filter(({ kind }) => kind === 'lost')
+    .map(({ at, message }) => ({ path: `routes[${at}]`, message }));
+  if (details.length === 0) return;
+  const message = `route ${draft.name} would take requests from a protected route; nothing was changed`;
+  throw new FlotillaError('CONFLICT', message, {
+    details,
     hint: 'Give the new route an access filter too. If it is meant to be open, add ?force=true.',
   });
 }
 
 /** Until the cluster can place a new route, it goes after all but a default route, even if one takes its requests. */
-function refuseHiddenRoute(state: ReadonlyState, command: ResourceCommand): void {
+function refuseHiddenRoute(state: ReadonlyState, command: ResourcePut): void {
   const { listener = '', name } = command;
-  if (command.type !== 'resource.put' || routesWithKey(state, command).length > 0) return;
+  if (routesWithKey(state, command).length > 0) return;
   const planned = planConfigCommand(state, command);
   const routes = (planned.ok && planned.plan.listeners[listener]?.routes) || [];
   const added = routes.find((route) => keyOfRoute(route) === name);
@@ -120,23 +142,13 @@ function refuseHiddenRoute(state: ReadonlyState, command: ResourceCommand): void
   );
 }
 
-/**
- * Whether a write concerns an unprotected route that overlaps nothing but an unprotected default route at the end. That is
- * usual among thousands of routes, where planning the write for the analysis would double its cost.
- */
-function isIsolated(routes: readonly StoredRoute[], command: ResourceCommand): boolean {
-  const present = routes.find((route) => keyOfRoute(route) === command.name);
-  if (present !== undefined && isProtected(present)) return false;
-  if (command.type === 'resource.delete') return true;
+/** Few of thousands of routes overlap a protected one, and planning the others for the analysis would double their cost. */
+function mayOverlapRule(routes: readonly StoredRoute[], { value }: ResourcePut): boolean {
   // The body is not validated yet. Ignoring a condition only makes the route overlap more.
-  const body = command.type === 'resource.put' ? command.value : { ...present, ...(command.patch as object) };
-  const match = isObject(body) && isObject(body['match']) ? body['match'] : {};
+  const match = isObject(value) && isObject(value['match']) ? value['match'] : {};
   const fields = ['host', 'sni', 'path', 'pathPrefix'].filter((field) => typeof match[field] === 'string');
   const own = requestSet(Object.fromEntries(fields.map((field) => [field, match[field]])));
-  const isDefault = (set: typeof own): boolean => set.host === '*' && isWholeSite(set);
-  const other = routes.find(
-    (route) => route !== present && !isForOtherHost(route.match, own.host) && mayOverlap(requestSet(route.match), own),
+  return routes.some(
+    (route) => !isForOtherHost(route.match, own.host) && mayOverlap(requestSet(route.match), own) && isProtected(route),
   );
-  if (other === undefined) return true;
-  return other === routes.at(-1) && isDefault(requestSet(other.match)) && !isDefault(own) && !isProtected(other);
 }

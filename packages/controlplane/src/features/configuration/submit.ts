@@ -17,7 +17,7 @@ import { checkBgpNodes } from './bgp-checks.ts';
 import { guardOf, type GuardParameters } from './guard-query.ts';
 import { commitInSteps } from './large-document.ts';
 import { writtenMistakes } from './planned-mistakes.ts';
-import { checkSingleRoute, watchRoutes } from './route-warnings.ts';
+import { checkSingleRoute, writtenRouteWarnings } from './route-warnings.ts';
 import type { ConfigCommand } from './state/plan-result.ts';
 import { findUnsupportedFields } from './state/unsupported-fields.ts';
 
@@ -52,10 +52,8 @@ export async function submit(
     const result = await preview(host, context.sealing, given);
     const bgpWarnings = checkBgpNodes(host, given, force);
     const found = await Promise.all([context.checkChange(request, given), takenPorts(context, request, given)]);
-    return {
-      ...result,
-      warnings: [...result.warnings, ...checkSingleRoute(host.state, given, force), ...bgpWarnings, ...found.flat()],
-    };
+    checkSingleRoute(host.state, given, force);
+    return { ...result, warnings: [...result.warnings, ...bgpWarnings, ...found.flat()] };
   }
   const ahead = findUnsupportedFields(host.state, { v: 1, ...given } as ConfigCommand);
   // A new cluster starts at the lowest feature level, which is raised once all members have reported theirs.
@@ -67,11 +65,14 @@ export async function submit(
   await refuseTakenPorts(context, request, draft);
   const isPartial = isLarge && plan !== null && clusterLevel(host.state) >= LEVEL_OF.partialDocuments;
   const last = isPartial && draft.type === 'config.replace' ? await commitInSteps(host, draft, plan) : draft;
-  const ofRoute = checkSingleRoute(host.state, draft, force);
-  const ofListeners = watchRoutes(() => host.state, draft);
+  checkSingleRoute(host.state, draft, force);
   const written = await commit(context, request, reply, guard === null ? last : ({ ...last, guard } as Draft));
-  const warnings = [...ofRoute, ...ofListeners(), ...writtenMistakes(draft)];
-  return warnings.length === 0 ? written : JSON.stringify({ ...(JSON.parse(written) as WriteResponse), warnings });
+  // Weights and states are the most frequent writes, and cause no warnings.
+  if (draft.type === 'backend.set') return written;
+  const response = JSON.parse(written) as WriteResponse;
+  const ofRoutes = response.changed ? writtenRouteWarnings(host.state, draft, response.revision) : [];
+  const warnings = [...ofRoutes, ...writtenMistakes(draft)];
+  return warnings.length === 0 ? written : JSON.stringify({ ...response, warnings });
 }
 
 /** Throws unless all members support guards. */

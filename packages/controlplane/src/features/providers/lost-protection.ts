@@ -33,7 +33,7 @@ function warningsOf(state: ReadonlyState, listener: StoredListener): string[] {
   const merged = mergeRoutes(configured, provided);
   const start = merged.indexOf(provided[0]);
   const losses = (routes: readonly AnyRoute[], alone: readonly AnyRoute[]) =>
-    routeFindings({ ...listener, routes }, { ...listener, routes: alone }, 'changed').filter(
+    routeFindings({ ...listener, routes }, { ...listener, routes: alone }, { scope: 'changed' }).filter(
       ({ kind }) => kind === 'lost',
     );
   return [
