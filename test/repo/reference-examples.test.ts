@@ -24,7 +24,7 @@ pools:
   - { name: auth, backends: [10.0.0.14:9091] }
   - { name: resolvers, backends: [10.0.0.15:53], health: { protocol: tcp } }
 certificates:
-  - { name: shop, acme: { domains: [shop.example.com] } }
+  - { name: shop, acme: { domains: [shop.example.com, admin.example.com, old.example.com] } }
   - { name: corp, certFile: ca.pem }
 secrets:
   - { name: staff, value: (kept) }

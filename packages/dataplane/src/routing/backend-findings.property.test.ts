@@ -11,7 +11,7 @@ import { privateCounts, RuntimeRegistry } from './runtime-registry.ts';
 
 interface Listener {
   readonly port: number;
-  readonly allow?: string[];
+  readonly allow?: readonly string[];
   readonly filters?: NonNullable<AnyRoute['filters']>;
   readonly routes: readonly AnyRoute[];
 }

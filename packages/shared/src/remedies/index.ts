@@ -34,8 +34,29 @@ const PATTERNS: readonly (readonly [start: string, description: string])[] = [
 const NOT_A_NAME = /^must be (a string|1 to 63)/;
 const NOT_AN_OBJECT = /^must be an object/;
 const LIST = /^must be an? (string|integer), got a list/;
+/** A value with a comma, a semicolon or a space between two words. */
+const SEVERAL = /got "[^"]*[^\s",;][\s,;]+[^\s",;]/;
+const STATUS_RANGE = /got "\d(xx|\d\d ?(-|\.\.|,) ?\d)/i;
+
+/** Fields that exist, but belong elsewhere or have another name in this place. */
+const MISPLACED: readonly (readonly [path: RegExp, text: string])[] = [
+  [/\bfilters\[\d+\]\.(match|if|conditions?)$/, 'the conditions of a filter are in when'],
+  [/\bfilters\[\d+\]\.(host|path(Prefix|Regex|Suffix)?|methods?|clientIp|not)$/, 'put conditions in when'],
+  [/(^|\broutes\[\d+\]\.)(when|if|conditions?)$/, 'the conditions of a route are in match'],
+];
 
 const RULES: readonly Rule[] = [
+  [/\bmatch\.host$/, SEVERAL, 'write one route for each host, or use "*.example.com" or hostRegex'],
+  [/\bwhen\.host$/, SEVERAL, 'write one filter for each host, or use hostRegex'],
+  [/\bwhen\.host$/, LIST, 'write one filter for each host, or use hostRegex'],
+  [/\b(match|when)\.host$|\bhosts\[\d+\]$/, /got "\w+:\/\//, 'omit the scheme and the path'],
+  [
+    /\b(hosts|backends|clientIp|allow|deny|trustedProxies)(\[\d+\](\.address)?)?$/,
+    SEVERAL,
+    'write a list with one item for each, as in [A, B]',
+  ],
+  [/\b(expect|otherRole)Status(\[\d+\])?$/, STATUS_RANGE, 'list each status, as in [200, 204]'],
+  [/\bstatuses(\[\d+\])?$/, STATUS_RANGE, 'list each status, or put a class such as 5xx in statusClasses'],
   [/\bmatch\.host$/, LIST, 'write one route for each host, or use "*.example.com" or hostRegex'],
   [/\bmatch\.path(Prefix)?$/, LIST, 'write one route for each path, or use pathRegex'],
   [/\b(match|when)\.method$/, LIST, 'use methods'],
@@ -61,6 +82,8 @@ const RULES: readonly Rule[] = [
 export function withRemedy({ path, message }: ErrorDetail): string {
   const unknown = /^is not a known field(?:; did you mean "(\w+)"\?)?$/.exec(message);
   if (unknown !== null) {
+    const misplaced = MISPLACED.find(([field]) => field.test(path));
+    if (misplaced !== undefined) return `is not a known field; ${misplaced[1]}`;
     const field = path.slice(path.lastIndexOf('.') + 1);
     const advice = /\w:\S/.test(path) ? COLON_ADVICE : adviceForField(field);
     const isMisspelled = advice !== COLON_ADVICE && unknown[1]?.startsWith(field.slice(0, SAME_START_CHARS)) === true;

@@ -27,9 +27,14 @@ export interface ChangeScope {
 
 const OPENINGS_MAX_COUNT = 20;
 
+export function addressIdentity(address: string): string {
+  const lower = address.toLowerCase();
+  return lower.startsWith('localhost:') ? lower.replace('localhost', '127.0.0.1') : lower;
+}
+
 /** Returns texts that are equal for the backends that two pools share. */
 export function backendIdentities({ backends = [], discover }: AnyPool): string[] {
-  const identities = backends.map(({ address }) => address.toLowerCase().replace(/^localhost:/, '127.0.0.1:'));
+  const identities = backends.map(({ address }) => addressIdentity(address));
   if (discover) identities.push(`${discover.name.toLowerCase()}:${discover.port ?? ''}`);
   return identities;
 }

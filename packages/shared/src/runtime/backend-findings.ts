@@ -2,7 +2,7 @@
  * Finds requests that reach a backend with fewer access rules than the same requests needed before, under whichever host
  * name and port. Every finding has an example that was routed through both configurations.
  */
-import { type AnyConditions, requestSet } from '../route-order/index.ts';
+import { accessFilters, type AnyConditions, requestSet } from '../route-order/index.ts';
 import { spliceBetween } from '../splice.ts';
 import {
   type AccessRule,
@@ -22,8 +22,8 @@ import { ANY_REQUEST, candidateRequests, type ExampleRequest, meets } from './ex
 /** What the analysis reads of a configuration. Pools are read on demand, because a change concerns few of them. */
 export interface AccessView {
   readonly listeners: readonly ServingListener[];
-  /** Returns the names of the pools. */
-  readonly pools: () => Iterable<string>;
+  /** Returns the names of the pools. With `backends`, it may leave out those that have none of them. */
+  readonly pools: (backends?: ReadonlySet<string>) => Iterable<string>;
   /** Returns the `backendIdentities` of a pool, or none if it does not exist. */
   readonly backendsOf: (pool: string) => readonly string[];
 }
@@ -71,8 +71,9 @@ export class BackendAnalysis {
     const entrancesTo = entrancesByPool(before, new Set(compared.flatMap(({ pools }) => pools)));
     for (const { entrance, pools } of compared) {
       if (this.isExhausted) return;
+      const shared = new Set(pools);
       const previous = before.listeners.find((listener) => hasSameSocket(listener, entrance.listener));
-      const ofSameUrl = previous ? this.#sharingUrls(entrance, previous, (pool) => pools.includes(pool)) : [];
+      const ofSameUrl = previous ? this.#sharingUrls(entrance, previous, (pool) => shared.has(pool)) : [];
       const all = pools.flatMap((pool) => entrancesTo.get(pool) ?? []).filter((old) => reachesSamePort(old, entrance));
       const opening = this.#openingsOf(entrance, ofSameUrl, all).next().value;
       if (opening) yield opening;
@@ -227,11 +228,15 @@ function losesGate(previous: ServingListener, listener: ServingListener): boolea
   return gatesOf(previous, ANY_REQUEST).some(({ label }) => !kept.includes(label));
 }
 
+/** Describes the fields of a route that decide which requests reach which backend. */
+const accessText = (route: ServingRoute): string =>
+  JSON.stringify([route.match, poolsOf(route), route.rewrite, accessFilters(route), route.respond, route.passthrough]);
+
 /** Returns the routes that are gone or have moved, and the positions of those that are new or have moved. */
 function changedRoutes(before: readonly ServingRoute[], after: readonly ServingRoute[]) {
   const { at: start, removedCount, added } = spliceBetween(before, after);
   const described = (routes: readonly ServingRoute[]) =>
-    routes.map((route, at) => ({ at: start + at, route, text: JSON.stringify(route) }));
+    routes.map((route, at) => ({ at: start + at, route, text: accessText(route) }));
   const [olds, news] = [described(before.slice(start, start + removedCount)), described(added)];
   // Thousands of unchanged routes can lie between two edits.
   const shared = new Set(olds.map(({ text }) => text)).intersection(new Set(news.map(({ text }) => text)));
@@ -265,7 +270,7 @@ function entrancesByPool({ listeners }: AccessView, pools: ReadonlySet<string>):
 
 function poolsByBackend(view: AccessView, backends: ReadonlySet<string>): Map<string, string[]> {
   const found = new Map<string, string[]>();
-  for (const pool of view.pools())
+  for (const pool of view.pools(backends))
     for (const backend of view.backendsOf(pool)) if (backends.has(backend)) found.getOrInsert(backend, []).push(pool);
   return found;
 }

@@ -6,6 +6,7 @@ import {
   type AnyFilter,
   type AnyRoute,
   coversHost,
+  isProtected,
   refusesAll,
   type RequestSet,
 } from '../route-order/index.ts';
@@ -72,9 +73,10 @@ export function gatesOf({ allow, deny, tls }: ServingListener, client: ExampleRe
 }
 
 /** Whether the listener may have any access rule. */
-export const hasRules = ({ allow, deny, tls, filters, routes }: ServingListener): boolean =>
-  Boolean(allow ?? deny ?? tls?.clientCa ?? filters) ||
-  routes.some((route) => route.filters ?? route.respond ?? route.match?.clientIp);
+export const hasRules = (listener: ServingListener): boolean =>
+  Boolean(listener.allow ?? listener.deny ?? listener.tls?.clientCa) ||
+  isProtected(listener) ||
+  listener.routes.some((route) => route.match?.clientIp ?? ((route.filters ?? route.respond) && isProtected(route)));
 
 const speaksHttp = ({ listener, route }: Entrance): boolean =>
   listener.protocol.startsWith('http') && !route.passthrough;
@@ -123,7 +125,7 @@ function sentPath(entrance: Entrance, path: string): string | null {
 /** Evaluates routes, and caches their overlaps for the duration of one analysis. */
 export class Entrances {
   readonly #indexes = new Map<ServingListener, OverlapIndex>();
-  readonly #refusals = new Map<ServingListener, OverlapIndex>();
+  readonly #refusals = new Map<ServingListener, OverlapIndex | null>();
   readonly #ahead = new Map<Entrance, ServingRoute[]>();
   /** A measure of the work so far. */
   stepsCount = 0;
@@ -138,9 +140,11 @@ export class Entrances {
   /** Returns the conditions of each access rule that may apply to requests of the route, other than a deny list. */
   ruleConditions(entrance: Entrance): AnyConditions[] {
     const { listener, route, set } = entrance;
-    const refusals = this.#refusals
-      .getOrInsertComputed(listener, () => new OverlapIndex(listener.routes.filter(refusesAll)))
-      .overlapping(set);
+    const index = this.#refusals.getOrInsertComputed(listener, ({ routes }) => {
+      const refusing = routes.filter(refusesAll);
+      return refusing.length === 0 ? null : new OverlapIndex(refusing);
+    });
+    const refusals = index?.overlapping(set) ?? [];
     this.stepsCount += 1 + refusals.length;
     return [
       ...((listener.allow ?? listener.tls?.clientCa ?? route.match?.clientIp) ? [{}] : []),

@@ -58,6 +58,7 @@ export class YamlSyntaxError extends FlotillaError {
 
 /** Returns the remedy for a common mistake in the line of a syntax error, or ''. */
 function syntaxAdvice(reason: string, line: string): string {
+  if (/^\s*(```|~~~)/.test(line)) return '; remove the lines of the Markdown fence, such as ```yaml';
   if (/alias/i.test(reason) && /[\s[,]\*(?![\w-])/.test(line)) return '; a value that begins with * needs quotes';
   if (reason.startsWith('Plain value cannot start')) return '; such a value needs quotes';
   return /^[\s-]*[a-z]+:(?!\/\/)\S/i.test(line) ? `; ${COLON_ADVICE}` : '';

@@ -71,7 +71,8 @@ describe('checks that need a cluster', () => {
       { name: 'three', ...ONE },
     ];
     const pools = [{ ...POOL, closeWhenDown: true }];
-    const { warnings, notChecked } = check({ pools, certificates, listeners: [LISTENER] });
+    const secure = { ...LISTENER, protocol: 'https', tls: { certificates: ['one', 'two', 'three'] } };
+    const { warnings, notChecked } = check({ pools, certificates, listeners: [secure] });
     expect(warnings).toEqual([]);
     expect(notChecked.map(({ path }) => path)).toEqual([
       'listeners',

@@ -10,7 +10,13 @@ import {
   mayOverlap,
   requestSet,
 } from '@flotilla/shared';
-import { type AccessView, backendIdentities, changeWarnings, routeFindings } from '@flotilla/shared/runtime';
+import {
+  type AccessView,
+  addressIdentity,
+  backendIdentities,
+  changeWarnings,
+  routeFindings,
+} from '@flotilla/shared/runtime';
 import type { Draft } from '../../host/cluster-host.ts';
 import { clusterLevel, type ReadonlyState } from '../../state-machine/index.ts';
 import { heldHint } from '../../state/held-version.ts';
@@ -69,7 +75,15 @@ function viewOf(state: ReadonlyState, overlays: readonly Overlay[] = []): Access
   const namesOf = (list: string) => rowOf('order', list) ?? state.order.get(list) ?? [];
   return {
     listeners: namesOf('listeners').flatMap((name) => rowOf('listeners', name) ?? state.listeners.get(name) ?? []),
-    pools: () => namesOf('pools'),
+    pools(backends) {
+      if (backends === undefined) return namesOf('pools');
+      // One pass over the tables is many times faster than looking up the backends of thousands of pools.
+      const found = new Set(overlays.flatMap((overlay) => [...poolsIn(overlay)]));
+      for (const [, { pool, config }] of state.backends.entries())
+        if (backends.has(addressIdentity(config.address))) found.add(pool);
+      for (const [name, { discover }] of state.pools.entries()) if (discover) found.add(name);
+      return found;
+    },
     backendsOf(name) {
       const changed = rowOf('pools', name);
       const pool = changed === undefined ? state.pools.get(name) : changed;

@@ -7,8 +7,11 @@ import { parseHtpasswd } from '../../http/index.ts';
 import type { Config, SecretConfig } from '../config.ts';
 import { filtersOf } from '../filters/relations.ts';
 import { ERRORS_MAX_COUNT } from '../limits.ts';
+import { uncoveredHosts, unlistedCertificates } from './certificates.ts';
+import { forgeableAddresses, unmetConditions } from './conditions.ts';
 import { listenerMistakes } from './listeners.ts';
 import { poolMistakes, usesOfPools } from './pools.ts';
+import { redirectLoops } from './redirect-loops.ts';
 import { valueMistakes } from './values.ts';
 
 export { valueMistakes };
@@ -25,12 +28,19 @@ export function findMistakes(config: Config, options: MistakeOptions): ErrorDeta
   return mistakes(config, options).take(ERRORS_MAX_COUNT).toArray();
 }
 
-function* mistakes(config: Config, { readSecret, includes = () => true }: MistakeOptions): Generator<ErrorDetail> {
+function* mistakes(config: Config, options: MistakeOptions): Generator<ErrorDetail> {
+  const { readSecret, includes = () => true } = options;
   for (const [at, listener] of config.listeners.entries()) {
     if (!includes('listeners', listener.name)) continue;
     yield* valueMistakes(listener, `listeners[${at}]`);
     yield* listenerMistakes(listener, `listeners[${at}]`);
+    yield* forgeableAddresses(listener, `listeners[${at}]`);
+    yield* uncoveredHosts(listener, `listeners[${at}]`, config);
   }
+  yield* unmetConditions(config.listeners, (name) => includes('listeners', name));
+  yield* redirectLoops(config.listeners, (name) => includes('listeners', name));
+  // A certificate that is written on its own must exist before a listener can list it.
+  if (options.includes === undefined) yield* unlistedCertificates(config);
   const uses = usesOfPools(config.listeners);
   for (const [at, pool] of config.pools.entries()) {
     if (!includes('pools', pool.name)) continue;

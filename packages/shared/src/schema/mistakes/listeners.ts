@@ -3,7 +3,7 @@ import type { ErrorDetail } from '../../errors.ts';
 import type { ListenerConfig } from '../listeners/listener.ts';
 import type { RouteConfig } from '../routes/route.ts';
 
-const DEFAULT_PORTS: Readonly<Record<string, number>> = { http: 80, https: 443 };
+export const DEFAULT_PORTS: Readonly<Record<string, number>> = { http: 80, https: 443 };
 const LOCATION =
   /^(?:(https?|%\{scheme\}):\/\/(%\{(?:host|authority)\}|[\w.-]+)(?::(\d+))?)?(%\{target\}|\/(?!\/)[^%]*)?$/;
 const URL_CONDITIONS = new Set(['host', 'path', 'pathPrefix']);
@@ -33,10 +33,7 @@ function redirectsToItself(
   isFirstOfHost: boolean,
 ): boolean {
   const target = redirect && targetOf(redirect, listener);
-  if (target === null) return false;
-  // The next request may fail any other condition.
-  const isUnset = (value: unknown): boolean => value === null || JSON.stringify(value) === '{}';
-  if (!Object.entries(match).every(([name, value]) => URL_CONDITIONS.has(name) || isUnset(value))) return false;
+  if (target === null || !dependsOnlyOnUrl(match)) return false;
   const { scheme, host, port = host === null ? listener.port : DEFAULT_PORTS[listener.protocol] } = target;
   if ((scheme ?? listener.protocol) !== listener.protocol || port !== listener.port) return false;
   if (host !== null && host.toLowerCase() !== match.host?.toLowerCase()) return false;
@@ -46,10 +43,16 @@ function redirectsToItself(
   return `${target.path}/`.startsWith((match.pathPrefix ?? '').replace(/\/?$/, '/'));
 }
 
+/** The request that follows a redirect may fail any other condition. */
+export function dependsOnlyOnUrl(match: RouteConfig['match']): boolean {
+  const isUnset = (value: unknown): boolean => value === null || JSON.stringify(value) === '{}';
+  return Object.entries(match).every(([name, value]) => URL_CONDITIONS.has(name) || isUnset(value));
+}
+
 type Redirect = NonNullable<RouteConfig['redirect']>;
 
 /** Converts `location` to the separate fields. Returns null if they cannot express it. */
-function targetOf(redirect: Redirect, listener: ListenerConfig): Omit<Redirect, 'status'> | null {
+export function targetOf(redirect: Redirect, listener: ListenerConfig): Omit<Redirect, 'status'> | null {
   if (redirect.location === undefined) return redirect;
   const parts = LOCATION.exec(redirect.location);
   if (parts === null) return null;

@@ -27,8 +27,50 @@ const pool = (fields: string): string => site('pool: a', fields);
 const header = (value: string): string => route(`filters: [{ type: headers, request: { set: { A: "${value}" } } }]`);
 const users = (value: string): string =>
   `${route('filters: [{ type: basic-auth, users: u }]')}secrets: [{ name: u, value: "${value}" }]`;
+const redirects = (...routes: string[]): string => site(routes.join(' }, { '));
+const hop = (from: string, target: string): string => `match: { host: ${from} }, redirect: { ${target} }`;
+const ADMIN_RULE = 'filters: [{ type: deny, when: { pathPrefix: /admin } }]';
+const trusting = (network: string, fields: string): string =>
+  route(fields).replace('port: 80', `port: 80, trustedProxies: [${network}]`);
+const secure = (routeFields: string, domain: string, others = ''): string =>
+  `listeners:
+  - { name: web, port: 80, protocol: http, routes: [{ redirect: { scheme: https } }] }
+  - { name: tls, port: 443, protocol: https, tls: { certificates: [c] }, routes: [{ ${routeFields} }] }
+pools: [{ name: a }]
+certificates: [{ name: c, acme: { domains: ["${domain}"] } }, ${others}]`;
+const served = (host: string): string => `match: { host: "${host}" }, pool: a`;
 
 it.each([
+  ['is valid for b.test', secure(`${served('b.test')} }, { ${served('b.test')}`, 'a.test')],
+  ['is valid for a.b.c.test', secure(served('a.b.c.test'), '*.c.test')],
+  ['is valid for *.a.test', secure(served('*.a.test'), 'a.test')],
+  ['add "d" to tls.certificates', secure('pool: a', 'a.test', '{ name: d, acme: { domains: [d.test] } }')],
+  ['filter never applies', route(`match: { pathPrefix: /api }, ${ADMIN_RULE}`)],
+  ['filter never applies', route('match: { host: a }, filters: [{ type: deny, when: { host: b } }]')],
+  ['filter never applies', route('match: { method: GET }, filters: [{ type: deny, when: { methods: [PUT] } }]')],
+  ['write "^/"', route('match: { pathRegex: ^admin }')],
+  ['write "^/"', route('match: { pathRegex: "^(admin|staff)/" }')],
+  ['slashes around it', route('match: { pathRegex: /^/admin/ }')],
+  ['slashes around it', route("match: { pathRegex: '/\\.php$/i' }")],
+  ['slashes around it', route('match: { hostRegex: /shop/ }')],
+  ['"~" is part', route('match: { pathRegex: "~ ^/a" }')],
+  ['choose its address', trusting('0.0.0.0/0', 'filters: [{ type: deny, when: { not: [{ clientIp: [10.0.0.1] }] } }]')],
+  ['move it to headers.response.set', route('headers: { set: { Strict-Transport-Security: max-age=1 } }')],
+  ['move it to response.set', route('filters: [{ type: headers, request: { set: { x-frame-options: DENY } } }]')],
+  ['through http://b/', redirects(hop('a', 'host: b'), hop('b', 'location: "http://a%{target}"'))],
+  ['through http://a.test/', secure(hop('a.test', 'scheme: http'), 'a.test')],
+  ['of a filter are in when', route('filters: [{ type: deny, match: { path: /a } }]')],
+  ['put conditions in when', route('filters: [{ type: deny, pathPrefix: /a }]')],
+  ['of a route are in match', route('when: { path: /a }')],
+  ['one route for each', route('match: { host: "a.test b.test" }')],
+  ['one filter for each', route('filters: [{ type: deny, when: { host: "a,b" } }]')],
+  ['omit the scheme', route('match: { host: "https://a.test" }')],
+  ['one item for each', pool('backends: ["a:1, b:1"]')],
+  ['as in [200, 204]', pool('health: { expectStatus: 2xx }')],
+  ['as in [200, 204]', pool('health: { expectStatus: 200-299 }')],
+  ['in statusClasses', route('filters: [{ type: error-page, statuses: [5xx], body: a }]')],
+  ['Markdown fence', `\`\`\`yaml\n${pool('')}\`\`\`\n`],
+  ['Markdown fence', `${pool('')}\`\`\`\n`],
   ['use a filter of type headers', route('headers: { set: { A: "%{clientIp}" } }')],
   ['use %{clientIp} in a filter of type headers', route('headers: { set: { A: $remote_addr } }')],
   ['use %{target} in redirect.location', site('redirect: { host: b, path: /$request_uri }')],
@@ -76,6 +118,16 @@ it.each([
 });
 
 it.each([
+  secure(`${served('A.c.test.')} }, { ${served('*.c.test')} }, { ${served('10.0.0.1')}`, '*.c.test'),
+  route(`match: { pathPrefix: /api }, ${ADMIN_RULE} }, { pool: a, ${ADMIN_RULE}`),
+  route(`match: { path: /admin/users }, ${ADMIN_RULE}`),
+  route('match: { pathRegex: /admin/, not: [{ pathRegex: "^a|/b" }, { pathRegex: "^x?/a" }] }'),
+  trusting('0.0.0.0/0', ADMIN_RULE),
+  trusting('10.0.0.0/8', 'match: { clientIp: [10.0.0.1] }'),
+  route('headers: { response: { set: { Strict-Transport-Security: max-age=1 } } }'),
+  redirects(hop('a', 'host: b'), 'redirect: { host: a, path: /x }, match: { path: / }'),
+  redirects(hop('a', 'host: b, path: /x'), 'match: { host: b, path: /x }, pool: a', hop('b', 'host: a')),
+  redirects(hop('a', 'host: b'), 'match: { host: b, cookie: { old: "1" } }, redirect: { host: a }'),
   header('%{host} $5 $metadata {id} %C3%A4'),
   users(`alice:{SHA}${'a'.repeat(27)}=`),
   site('redirect: { scheme: https }'),

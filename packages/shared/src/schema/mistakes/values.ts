@@ -45,6 +45,10 @@ const LITERALS: readonly (readonly [RegExp, string])[] = [
   [/\.rewrite\.pathPrefix$/, 'rewrite.path'],
 ];
 const CONDITION = /\.(?:match|when|not\[\d+\])\.(path|method)(?:Prefix|s\[\d+\])?$/;
+const REQUEST_HEADER_MAP = /(?:^|\.)(headers|request)\.(?:set|setIfAbsent|append)\["/;
+/** Headers that instruct browsers. A backend ignores them. */
+const RESPONSE_HEADER =
+  /^(strict-transport-security|content-security-policy(-report-only)?|x-frame-options|x-content-type-options|(referrer|permissions)-policy|set-cookie|access-control-(allow|expose)-.*)$/i;
 
 /** Checks all values within a listener or a pool. */
 export function valueMistakes(item: object, itemPath: string): ErrorDetail[] {
@@ -58,7 +62,7 @@ export function valueMistakes(item: object, itemPath: string): ErrorDetail[] {
       else if (typeof value === 'number') message = missingUnit(key, value);
       else if (typeof value === 'string') {
         if (HEADER_MAP.test(parentPath)) path = `${parentPath}[${JSON.stringify(key)}]`;
-        message = unreplacedVariable(path, value) ?? wrongSyntax(path, value);
+        message = unreplacedVariable(path, value) ?? wrongSyntax(path, value) ?? misplacedHeader(path, key);
       }
       if (message !== null) found.push({ path, message });
     }
@@ -98,7 +102,26 @@ function equivalentOf(name: string): string {
   return NGINX_VARIABLES.get(name.slice(1)) || (derived ?? 'a variable of the form %{NAME}');
 }
 
+function misplacedHeader(path: string, name: string): string | null {
+  const field = RESPONSE_HEADER.test(name) ? REQUEST_HEADER_MAP.exec(path)?.[1] : undefined;
+  if (field === undefined) return null;
+  const place = field === 'headers' ? 'headers.response.set' : 'response.set';
+  return `is a response header, but is sent to the backend here; move it to ${place}`;
+}
+
+function unmatchableExpression(field: 'path' | 'host', text: string): string | null {
+  // A path can begin and end with a slash, so only an anchor within them shows that they are delimiters.
+  if (field === 'host' ? /^\/.*\/i?$/.test(text) : /^\/\^|[^\\]\$\/i?$/.test(text))
+    return 'never matches, because the slashes around it are part of the expression; remove them';
+  if (/^~\*? *\^/.test(text)) return 'never matches, because "~" is part of the expression; remove it';
+  const lacksSlash =
+    field === 'path' && /^(\(\?i\))?\^(\w(?![*?{])[^|]*|\((\?:)?\w+(\|\w+)*\)(?![*?{])[^|]*)$/.test(text);
+  return lacksSlash ? 'never matches, because every path begins with "/"; write "^/" instead of "^"' : null;
+}
+
 function wrongSyntax(path: string, text: string): string | null {
+  if (path.endsWith('.pathRegex')) return unmatchableExpression('path', text);
+  if (path.endsWith('.hostRegex')) return unmatchableExpression('host', text);
   if (text.includes('://') && /\.((redirect|rewrite|health)\.host|serverName)$/.test(path)) {
     const remedy = path.endsWith('.redirect.host') ? 'put a URL in redirect.location' : 'omit the scheme and the path';
     return `is used as a host name, but is a URL; ${remedy}`;
