@@ -114,6 +114,16 @@ const anyEdit = fc.oneof(
   fc.constant((config: Config) => ({ ...config, addresses: { ...config.addresses, r: 'one:80' } })),
 );
 
+const site = { match: { host: 'a.test' }, pool: 'p' };
+const refusal = { match: { ...site.match, pathPrefix: '/a' }, respond: { status: 403 } };
+const addAlias = (config: Config) =>
+  withListener(config, 1, (own) => ({ ...own, routes: [...own.routes, { match: { host: 'b.test' }, pool: 'q' }] }));
+/** Random changes reach each of these in about one round of a hundred. */
+const RARE_CASES: [Listener, Listener, typeof addAlias][] = [
+  [{ port: 81, routes: [] }, { port: 82, routes: [refusal, site] }, addAlias],
+  [{ port: 81, routes: [site], allow: ['10.0.0.0/8'] }, { port: 82, routes: [] }, addAlias],
+];
+
 const WARNING = /^serves (.+?) without the (.+?) that has protected (?:it so far|the same backend at (.+?);)/;
 
 function requestOf(text: string): Request {
@@ -158,7 +168,7 @@ test('warns if a change opens a path of a backend that was protected everywhere,
       );
       expect(warnings.length === 0 ? opened : []).toEqual([]);
     }),
-    { numRuns: rounds(600, 10_000) },
+    { numRuns: rounds(600, 5_000), examples: RARE_CASES },
   );
   expect([...seen].toSorted()).toEqual(['allow list', 'basic-auth filter', 'name', 'pool', 'port', 'response 403']);
 });

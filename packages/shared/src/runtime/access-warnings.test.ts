@@ -18,6 +18,7 @@ const shop: Route = { match: { host: 'shop.test' }, pool: 'shop' };
 const www: Route = { match: { host: 'www.test' }, pool: 'shop' };
 const blog: Route = { match: { host: 'blog.test' }, pool: 'blog' };
 const locked: Route = { ...shop, filters: [ADMIN_LOGIN] };
+const closed: Route = { ...shop, filters: [LOGIN] };
 const admin = { host: 'shop.test', pathPrefix: '/admin' };
 
 const web = (routes: Route[], more = {}): Listener => ({ name: 'web', protocol: 'http', port: 80, routes, ...more });
@@ -52,6 +53,14 @@ it.each<[string, Listener[], Listener[]]>([
     ...adding([{ ...locked, pool: null, files: { root: '/srv' } }], { ...www, pool: null, files: { root: '/srv' } }),
   ],
   ['http://www.test/admin without', [web([locked]), secure([locked])], [web([locked, www]), secure([locked, www])]],
+  [
+    'http://blog.test/admin without',
+    ...adding([closed, { ...blog, match: { ...admin, ...www.match } }, www], { ...blog, pool: 'shop' }),
+  ],
+  [
+    'http://blog.test/admin without',
+    ...adding([closed, { ...www, match: { ...www.match, not: [{ path: '/admin' }] } }], { ...blog, pool: 'shop' }),
+  ],
   ['http://shop.test/ without the allow list', [web([shop, blog], { allow: OFFICE })], [web([shop, blog])]],
   ['without the allow list', [web([shop], { allow: OFFICE })], [web([shop], { allow: ['0.0.0.0/0'] })]],
   ['from 203.0.113.0 without the deny list', [web([shop], { deny: OFFICE })], [web([shop])]],

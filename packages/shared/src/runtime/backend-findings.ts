@@ -41,7 +41,7 @@ const STEPS_MAX_COUNT = 1_000_000;
 const STEPS_PER_EXAMPLE_COUNT = 5;
 const ACME_PATH = '/.well-known/';
 
-export const hasSameAddresses = (a: ServingListener, b: ServingListener): boolean =>
+const hasSameAddresses = (a: ServingListener, b: ServingListener): boolean =>
   String(a.addresses ?? []) === String(b.addresses ?? []);
 
 /** Whether the listeners get the same URLs, whatever their names are. */
@@ -149,19 +149,31 @@ export class BackendAnalysis {
     const entrances = this.#entrances;
     const arrivalsAt = (all: readonly Entrance[], forwarded: ExampleRequest, hosts?: string[]) =>
       all.values().flatMap((old) => entrances.arrivals(old, forwarded, hosts));
-    for (const forwarded of this.#examples(entrance, others.length > 0 ? others : ofSameUrl))
-      for (const open of entrances.arrivals(entrance, forwarded)) {
-        if (open.rules.some(({ refuses }) => refuses)) continue;
-        const own = arrivalsAt(ofSameUrl, forwarded, [open.request.host])
-          .filter(({ request }) => request.path === open.request.path)
-          .toArray();
-        const opening = compare(open, own.length > 0 ? own : arrivalsAt(others, forwarded));
-        if (opening !== null) yield opening;
-      }
+    const olds = others.length > 0 ? others : ofSameUrl;
+    const publicOnes = new Set<Entrance>();
+    function* check(examples: Iterable<ExampleRequest>): Generator<Opening> {
+      for (const forwarded of examples)
+        for (const open of entrances.arrivals(entrance, forwarded).filter(isAdmitted)) {
+          const own = arrivalsAt(ofSameUrl, forwarded, [open.request.host])
+            .filter(({ request }) => request.path === open.request.path)
+            .toArray();
+          const result = compare(open, own.length > 0 ? own : arrivalsAt(others, forwarded));
+          if (result !== null && 'rule' in result) yield result;
+          else if (result !== null) publicOnes.add(result.entrance);
+        }
+    }
+    yield* check(this.#examples(entrance, olds, [{}]));
+    // A route that made an example public may not have got all requests of that kind.
+    const gaps = [...publicOnes].flatMap((old) => entrances.gaps(old));
+    if (gaps.length > 0) yield* check(this.#examples(entrance, olds, gaps));
   }
 
-  /** Yields requests, as the backend gets them, that `entrance` may deliver and a rule of `olds` may cover. */
-  *#examples(entrance: Entrance, olds: readonly Entrance[]): Generator<ExampleRequest> {
+  /** Yields requests, as the backend gets them, that `entrance` may deliver and a rule of `olds` may cover. Each meets a hint. */
+  *#examples(
+    entrance: Entrance,
+    olds: readonly Entrance[],
+    hints: readonly AnyConditions[],
+  ): Generator<ExampleRequest> {
     const own = anyClient(entrance.set.conditions);
     const [searched, yielded] = [new Set<string>(), new Set<string>()];
     for (const old of olds) {
@@ -173,11 +185,11 @@ export class BackendAnalysis {
         const covered = [anyClient(old.set.conditions), anyHost(rule)];
         if (!addIfNew(searched, [covered, old.route.rewrite?.pathPrefix])) continue;
         const exceptions = [entrance, old].flatMap((each) => this.#entrances.exceptions(each)).map(anyClient);
-        for (const extra of [{}, ...exceptions]) {
+        for (const extra of hints.flatMap((hint) => [{}, ...exceptions].map((each) => [anyClient(hint), each]))) {
           // After a rewrite, the conditions of the two routes refer to different paths, and cannot be combined.
           const found = [old, entrance].some(rewritesPrefix)
-            ? [...this.#meeting([...covered, extra], old), ...this.#meeting([own, extra], entrance)]
-            : this.#meeting([...covered, own, extra], entrance);
+            ? [...this.#meeting([...covered, ...extra], old), ...this.#meeting([own, ...extra], entrance)]
+            : this.#meeting([...covered, own, ...extra], entrance);
           for (const request of found) if (addIfNew(yielded, request)) yield request;
         }
       }
@@ -201,14 +213,16 @@ interface Exposure {
   readonly backends: readonly string[];
 }
 
-/** Returns null if one of `olds` was as open, or if `open` has another rule in place of the missing one. */
-function compare(open: Arrival, olds: Iterable<Arrival>): Opening | null {
+const isAdmitted = ({ rules }: Arrival): boolean => !rules.some(({ refuses }) => refuses);
+
+/** Returns the first of `olds` that was as open, or else the opening. A rule that another one replaces opens nothing. */
+function compare(open: Arrival, olds: Iterable<Arrival>): Arrival | Opening | null {
   const lacking = ({ rules }: Arrival, from: Arrival): AccessRule | undefined =>
     from.rules.find(({ label, detail }) => !rules.some((own) => own.label === label && own.detail === detail));
   let found: Opening | null = null;
   for (const closed of olds) {
     const rule = lacking(open, closed);
-    if (rule === undefined && isAsPublic(closed.entrance.listener, open.entrance.listener)) return null;
+    if (rule === undefined && isAsPublic(closed.entrance.listener, open.entrance.listener)) return closed;
     if (rule !== undefined && lacking(closed, open) === undefined) found ??= { open, closed, rule };
   }
   return found;

@@ -159,6 +159,11 @@ export class Entrances {
     return [...exceptionsOf({ filters: filtersOf(entrance) }), ...earlier];
   }
 
+  /** Returns the conditions of the requests that the route excludes, or loses to an earlier one. */
+  gaps(entrance: Entrance): AnyConditions[] {
+    return [...(entrance.route.match?.not ?? []), ...this.#routesAhead(entrance).map(({ match = {} }) => match)];
+  }
+
   /** Yields the ways in which the route delivers `forwarded` to its backend, each under another host name. */
   *arrivals(entrance: Entrance, forwarded: ExampleRequest, hosts = this.#hostsOf(entrance)): Generator<Arrival> {
     const path = sentPath(entrance, forwarded.path);
