@@ -111,7 +111,10 @@ export const FEATURE_LEVELS = [
       acmeDetails: 'Failures and renewal windows are stored with their optional fields.',
       newestAddressMoves: 'Rebalancing moves the address with the newest lease.',
     },
-    shims: ['controlplane/src/features/guards/state/undo-level-6.ts'],
+    shims: [
+      'controlplane/src/features/guards/state/merge-level-6.ts',
+      'controlplane/src/features/guards/state/undo-level-6.ts',
+    ],
     fallbacks: [
       'cli/src/helm/machines.ts',
       'controlplane/src/features/guards/state/series.ts',

@@ -1,6 +1,8 @@
 /**
- * Three-way merge of configurations. Objects are merged by field, and lists of resources and routes by item. The state
- * machine undoes changes with it, so a different result needs a new feature level.
+ * Three-way merge of configurations. Objects are merged by field, and lists by item. The result has every change of both
+ * sides, except at the paths that it lists as conflicts.
+ *
+ * The state machine undoes changes with `itemsByKey` and `interleave`, so a different result of these needs a feature level.
  */
 import { isObject } from './is-object.ts';
 
@@ -17,14 +19,19 @@ interface Versions {
 }
 
 type Fields = Readonly<Record<string, unknown>>;
-type Items = ReadonlyMap<string, Fields>;
+type Items<Item = Fields> = ReadonlyMap<string, Item>;
+/** The base, theirs and yours. */
+type Lists = readonly [Items<unknown>, Items<unknown>, Items<unknown>];
 
-/** The field that identifies the items of each list. All other lists are single values. */
+/** The field that identifies the items of each list. */
 const IDENTIFIED_BY: ReadonlyMap<string, string> = new Map([
   ...'listeners pools certificates secrets addresses zones records'.split(' ').map((list) => [list, 'name'] as const),
   ['backends', 'id'],
   ['routes', 'match'],
 ]);
+
+/** The items of these lists take effect in their order. */
+const ORDERED = new Set(['routes', 'filters', 'steps', 'prefer']);
 
 export const isSame = (a: unknown, b: unknown): boolean => a === b || JSON.stringify(a) === JSON.stringify(b);
 
@@ -40,8 +47,9 @@ function mergeValue(versions: Versions, path: string, conflicts: string[]): unkn
   if (isSame(theirs, base)) return yours;
   const all = [base, theirs, yours];
   if (all.every(isObject)) return mergeFields(all, path, conflicts);
-  const identity = IDENTIFIED_BY.get(path.slice(path.lastIndexOf('.') + 1));
-  if (identity !== undefined && all.every(isListOfObjects)) return mergeLists(all, identity, path, conflicts);
+  const lists = [base ?? [], theirs, yours];
+  const merged = lists.every((list) => Array.isArray(list)) ? mergeLists(lists, path, conflicts) : null;
+  if (merged !== null) return merged;
   conflicts.push(path);
   return yours;
 }
@@ -59,33 +67,112 @@ function mergeFields(all: readonly Fields[], path: string, conflicts: string[]):
   return Object.fromEntries(merged);
 }
 
-function mergeLists(all: readonly (readonly Fields[])[], identity: string, path: string, conflicts: string[]) {
-  const [base, theirs, yours] = all.map((list) => byKey(list, identity)) as [Items, Items, Items];
-  const isReordered = !isSame(common(base, yours), common(yours, base));
-  // Use the order of the side that reordered the list.
-  const keys = isReordered ? interleave(yours, theirs) : interleave(theirs, yours);
+/** Returns null if the changes of the two sides contradict each other. */
+function mergeLists(all: readonly (readonly unknown[])[], path: string, conflicts: string[]): unknown[] | null {
+  const name = path.slice(path.lastIndexOf('.') + 1);
+  const identity = name === 'split' ? 'pool' : IDENTIFIED_BY.get(name);
+  const isIdentified =
+    identity !== undefined && all.every((list) => list.every((item) => isObject(item) && identity in item));
+  // An item without an identity is known by its value, so an edit removes it and adds another.
+  const lists = all.map((list) =>
+    byKey(list, (item) => (isIdentified ? (item as Fields)[identity] : item)),
+  ) as unknown as Lists;
+  const [base, theirs, yours] = lists;
+  if (isIdentified ? hasShiftedKeys(lists) : replacesSameItem(lists)) return null;
+  const keys = mergedOrder(lists);
+  const losesOrder = (side: Items<unknown>, other: Items<unknown>): boolean =>
+    (isReordered(base, side) || !isReordered(base, other)) &&
+    !isSame(
+      keys.filter((key) => side.has(key)),
+      [...side.keys()],
+    );
+  if (ORDERED.has(name) && (losesOrder(theirs, yours) || losesOrder(yours, theirs))) return null;
   let position = 0;
-  return keys.flatMap((key) => {
+  const merged = keys.flatMap((key) => {
     const versions = { base: base.get(key), theirs: theirs.get(key), yours: yours.get(key) };
     const itemPath = identity === 'match' ? `${path}[${position}]` : childPath(path, key);
     const value = mergeValue(versions, itemPath, conflicts);
-    if (value !== undefined) position += 1;
-    return value ?? [];
+    if (value === undefined) return [];
+    position += 1;
+    return [value];
   });
+  // An empty list of values, such as `allow`, often stands for all of them, so emptying one is more than a removal.
+  const isValues = !all.flat().some(isObject);
+  return isValues && (merged.length === 0) !== (theirs.size === 0 || yours.size === 0) ? null : merged;
+}
+
+const keysOnlyIn = (list: Items<unknown>, other: Items<unknown>): string[] =>
+  [...list.keys()].filter((key) => !other.has(key));
+
+/** Whether the sides may have edited one item differently. Keeping both results would double it. */
+function replacesSameItem([base, theirs, yours]: Lists): boolean {
+  const isRemovedTwice = keysOnlyIn(base, theirs).some((key) => !yours.has(key));
+  return isRemovedTwice && !isSame(keysOnlyIn(theirs, base), keysOnlyIn(yours, base));
+}
+
+/** Items that share an identity are matched by position, which is unreliable once one side adds or removes one. */
+function hasShiftedKeys(lists: Lists): boolean {
+  const shared = new Set(lists.flatMap((list) => [...list.keys()].filter((key) => key.endsWith('#2'))));
+  return [...shared].some((second) => {
+    const key = second.slice(0, -'#2'.length);
+    const groups = lists.map((list) => [...list].filter(([other]) => other === key || other.startsWith(`${key}#`)));
+    const [base, theirs, yours] = groups;
+    const isChangedTwice = !isSame(base, theirs) && !isSame(base, yours) && !isSame(theirs, yours);
+    return isChangedTwice && groups.some(({ length }) => length !== base?.length);
+  });
+}
+
+const isReordered = (base: Items<unknown>, side: Items<unknown>): boolean =>
+  !isSame(common(base, side), common(side, base));
+
+/**
+ * Returns the keys of all three lists, in the order of the side that reordered the base. A new item takes the position of
+ * the items that it replaces, or else goes ahead of its successor, so that it stays ahead of a catch-all route.
+ */
+function mergedOrder([base, theirs, yours]: Lists): string[] {
+  const ordering = isReordered(base, yours) ? yours : theirs;
+  const old = interleave(new Set(common(ordering, base)), base);
+  const [their, your] = [additionsTo(old, theirs), additionsTo(old, yours)];
+  const keys = [...old, undefined].flatMap((key, at) => {
+    const isReplacedByThem = key !== undefined && !theirs.has(key);
+    const [first, second] = isReplacedByThem ? [your, their] : [their, your];
+    const added = interleave(new Set(first.get(at)), new Set(second.get(at)));
+    return key === undefined ? added : [...added, key];
+  });
+  return [...new Set(keys)];
+}
+
+/** Groups the new keys of one side by the position in `old` ahead of which they belong. */
+function additionsTo(old: readonly string[], side: Items<unknown>): Map<number, string[]> {
+  const positions = new Map(old.map((key, at) => [key, at]));
+  const additions = new Map<number, string[]>();
+  let added: string[] = [];
+  const insertBefore = (successor: number): void => {
+    if (added.length === 0) return;
+    additions.set(old.findLastIndex((key, at) => at < successor && side.has(key)) + 1, added);
+    added = [];
+  };
+  for (const key of side.keys()) {
+    const position = positions.get(key);
+    if (position === undefined) added.push(key);
+    else insertBefore(position);
+  }
+  insertBefore(old.length);
+  return additions;
 }
 
 /** Returns the items of the list in the field `name`, or null if the value is not a list of identifiable items. */
 export function itemsByKey(name: string, value: unknown): Items | null {
   const identity = IDENTIFIED_BY.get(name);
-  return identity !== undefined && isListOfObjects(value) ? byKey(value, identity) : null;
+  return identity !== undefined && isListOfObjects(value) ? byKey(value, (item) => item[identity]) : null;
 }
 
 /** Items with the same identity, such as DNS records of one name, are distinguished by their order. */
-function byKey(list: readonly Fields[], identity: string): Items {
+function byKey<Item>(list: readonly Item[], identityOf: (item: Item) => unknown): Items<Item> {
   const seen = new Map<string, number>();
   return new Map(
     list.map((item) => {
-      const value = item[identity];
+      const value = identityOf(item);
       const key = typeof value === 'string' ? value : JSON.stringify(value ?? {});
       const count = seen.get(key) ?? 0;
       seen.set(key, count + 1);
@@ -95,10 +182,14 @@ function byKey(list: readonly Fields[], identity: string): Items {
 }
 
 /** Returns the keys present in both lists, in the order of the first. */
-const common = (version: Items, other: Items): string[] => [...version.keys()].filter((key) => other.has(key));
+const common = (version: Items<unknown>, other: Items<unknown>): string[] =>
+  [...version.keys()].filter((key) => other.has(key));
 
 /** Returns the keys of `first`, with each further key of `second` before its successor, so that no route gets hidden. */
-export function interleave(first: Items | ReadonlySet<string>, second: Items | ReadonlySet<string>): string[] {
+export function interleave(
+  first: Items<unknown> | ReadonlySet<string>,
+  second: Items<unknown> | ReadonlySet<string>,
+): string[] {
   const preceding = new Map<string, string[]>();
   let added: string[] = [];
   for (const key of second.keys()) {

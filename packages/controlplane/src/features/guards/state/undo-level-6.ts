@@ -2,7 +2,7 @@
  * Plans an undo as 0.4.0 does, so that both versions compute the same state in a rolling upgrade. It must not change.
  * It is a three-way merge: a field gets its earlier value only if it still has the value that the change gave it.
  */
-import { type Config, type Guard, isSame, merge, type PoolConfig } from '@flotilla/shared';
+import { type Config, type Guard, isSame, type PoolConfig } from '@flotilla/shared';
 import type { ReadonlyState } from '../../../state/state.ts';
 import {
   isEmptyPlan,
@@ -12,6 +12,7 @@ import {
   readDocument,
   readHistory,
 } from '../../configuration/state/index.ts';
+import { merge } from './merge-level-6.ts';
 import { clusterLevel } from '../../../state/feature-level.ts';
 import type { ChangeRow, GuardRow } from './tables.ts';
 
