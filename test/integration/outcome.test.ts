@@ -45,5 +45,6 @@ it('fails commands that break an existing route, and only warns of a new site or
   const repeated = await check(apply, [1, 1, 503], documentOf(closed));
   await check(/rollback \d+/.exec(repeated.stderr)![0].split(' '), [0, 0, 200]);
   await check(apply, [1, 1, 503], documentOf(port, { expectStatus: [204] }));
+  await check(apply, [0, 1, 503], documentOf(port, { expectStatus: [204], timeoutMs: 1_500 }));
   await check(['delete', 'backends', 'shop/b1'], [0, 1, 503]);
 });

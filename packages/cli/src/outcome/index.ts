@@ -44,12 +44,15 @@ export async function reportOutcome(client: ApiClient, change: Change): Promise<
     // Whole configurations can be large, so they are read only if something is wrong.
     const read = (revision: number) =>
       client.get('GET /v1/config/history/:revision', { params: { revision }, query: LOCAL_READ });
-    const { config, previousRevision } = await read(change.revision);
+    const { config, previousRevision, at = 0 } = await read(change.revision);
     const routed = routedPools(config);
     await describe(down.filter(({ pool, backends }) => backends.length === 0 && routed.has(pool.name)));
     const failing = down.filter(failsRequests).map(({ pool }) => pool.name);
     if (failing.length === 0 || !previousRevision) return problems;
-    const switched = switchedPools((await read(previousRevision)).config, config);
+    const wasDown = ({ backends }: PoolHealth): boolean =>
+      backends.filter(isInService).every(({ since }) => since < at);
+    const downBefore = new Set(down.filter(wasDown).map(({ pool }) => pool.name));
+    const switched = switchedPools((await read(previousRevision)).config, config, downBefore);
     const broken = failing.filter((name) => switched.has(name));
     if (broken.length === 0) return problems;
     remark(`${colors.red('flotilla:')} revision ${change.revision} leaves existing routes without a working backend in pool ${broken.join(', ')}

@@ -23,8 +23,18 @@ it.each([
   ['adding a backend', { a: { backends: backendsOn(1, 2) } }, []],
   ['emptying a pool', { a: { backends: [] } }, []],
   ['changing the interval of the check', { a: { health: { intervalMs: 9_000 } } }, []],
+  ['changing the protocol', { a: { upstream: { proxyProtocol: 'v2' } } }, ['a']],
   ['changing an unused pool', { b: { backends: backendsOn(2) } }, []],
   ['adding a site', { routes: [SHOP, { match: { host: 'new.test' }, pool: 'b' }] }, []],
 ])('finds the switched pools after %s', (_title, change, expected) => {
-  expect([...switchedPools(configOf({}), configOf(change))]).toEqual(expected);
+  for (const down of [[], ['a', 'b']])
+    expect([...switchedPools(configOf({}), configOf(change), new Set(down))]).toEqual(expected);
 });
+
+it.each([{ health: { timeoutMs: 900 } }, { upstream: { connectTimeoutMs: 900, maxConnections: 5 } }])(
+  'counts timeouts and limits only for a pool that worked before: %j',
+  (a) => {
+    const switched = (...down: string[]) => [...switchedPools(configOf({}), configOf({ a }), new Set(down))];
+    expect([switched(), switched('a')]).toEqual([['a'], []]);
+  },
+);

@@ -13,18 +13,25 @@ function routesOf({ listeners }: Config) {
 
 export const routedPools = (config: Config): Set<string> => new Set(routesOf(config).flatMap(({ pools }) => pools));
 
-/** Identifies each server together with how it is reached and checked. The pace of the checks does not count. */
-function targetsOf({ backends, discover, health, upstream }: PoolConfig): Set<string> {
-  const check = { ...health, intervalMs: 0, healthyAfter: 0, unhealthyAfter: 0 };
+/**
+ * Identifies each server together with how it is reached and checked. The pace of the checks does not count. Timeouts
+ * and limits can break only a pool that worked.
+ */
+function targetsOf({ backends, discover, health, upstream }: PoolConfig, wasDown: boolean): Set<string> {
+  const check = { ...health, intervalMs: 0, healthyAfter: 0, unhealthyAfter: 0, ...(wasDown && { timeoutMs: 0 }) };
+  const transport = wasDown ? [upstream.protocol, upstream.tls, upstream.proxyProtocol] : upstream;
   const servers = [
     ...backends.map(({ address, healthPort }) => [address, healthPort]),
-    ...(discover ? [discover] : []),
+    ...(discover ? [{ ...discover, refreshMinMs: 0, refreshMaxMs: 0 }] : []),
   ];
-  return new Set(servers.map((server) => JSON.stringify([server, check, upstream])));
+  return new Set(servers.map((server) => JSON.stringify([server, check, transport])));
 }
 
-/** Returns the pools that are new to an existing route, and those in use that give up a target in favor of others. */
-export function switchedPools(before: Config, after: Config): Set<string> {
+/**
+ * Returns the pools that are new to an existing route, and those in use that give up a target in favor of others.
+ * `down` has the pools that failed even before the change.
+ */
+export function switchedPools(before: Config, after: Config, down: ReadonlySet<string>): Set<string> {
   const uses = (config: Config) =>
     routesOf(config).flatMap(({ keys, pools }) => keys.flatMap((key) => pools.map((pool) => ({ key, pool }))));
   const previousUses = Map.groupBy(uses(before), ({ key }) => key);
@@ -32,7 +39,8 @@ export function switchedPools(before: Config, after: Config): Set<string> {
   const inUse = routedPools(before).intersection(routedPools(after));
   const previousPools = new Map(before.pools.map((pool) => [pool.name, pool]));
   const replaced = after.pools.filter((pool) => {
-    const [previous, current] = [targetsOf(previousPools.get(pool.name) ?? pool), targetsOf(pool)];
+    const wasDown = down.has(pool.name);
+    const [previous, current] = [targetsOf(previousPools.get(pool.name) ?? pool, wasDown), targetsOf(pool, wasDown)];
     return inUse.has(pool.name) && current.size > 0 && !previous.isSubsetOf(current);
   });
   return new Set([...moved.map(({ pool }) => pool), ...replaced.map(({ name }) => name)]);
