@@ -135,15 +135,10 @@ it.each([100, 5])('reverts a merged commit to weight %i, and keeps the other cha
   }
 });
 
-it('restores a saved file whose content an earlier save had too', async () => {
-  for (const weight of [1, 100]) {
-    await patch('b1', { weight });
-    await commitSaved();
-  }
-  const config = await call('GET', '/v1/config');
-  config.pools[0].backends[1].weight = 7;
-  await call('PUT', '/v1/config', config);
-  await apply();
+it('restores a committed file that is still as it was saved only with --overwrite', async () => {
+  await patch('b2', { weight: 7 });
+  await expectRefusal();
+  await apply('--overwrite');
   expect(await current()).toEqual([100, 100]);
 });
 
@@ -300,9 +295,8 @@ it('ignores a commit with errors, and refuses a branch that lacks an applied com
   await expectRefusal();
 });
 
-it('warns if an unedited file or one from another cluster replaces the configuration', async () => {
+it('warns if a file from another cluster replaces the configuration', async () => {
   await patch('b1', { weight: 1 });
-  expect(await apply()).toContain('reverts the later changes');
   commit(text().replace(/ of \d{4}/, ' of 2999'));
   commitField('b1', 'weight', 2);
   expect(await apply()).toContain('another cluster');
@@ -385,7 +379,7 @@ it.runIf(process.platform === 'linux')('recognizes a file that is redirected to 
 it('changes nothing with --strict if there is a warning about a value or about the base', async () => {
   await patch('b1', { weight: 1 });
   for (const [content, warning] of [
-    [text(), 'reverts the later changes'],
+    [text().replace(/ of \d{4}/, ' of 2999'), 'another cluster'],
     [text().replace('responseTimeoutMs: 0', 'responseTimeoutMs: 1h'), 'is never reached'],
   ] as const) {
     commit(content);

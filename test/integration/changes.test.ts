@@ -147,14 +147,15 @@ it('rejects a stale file unless --merge or --overwrite is given', async () => {
   expect(await runOk(['apply', '--yes', '--overwrite', file])).toContain('~ pools.api.backends.b1.weight: 50 → 100');
 });
 
-it('names conflicting fields, and prefers the file with --merge', async () => {
+it('names conflicting fields, and lets the file win them only at a prompt', async () => {
   await save();
   await change('b1', { weight: 60 });
   await change('b2', { weight: 61 });
   edit(/(id: b1[^]*?weight:) 100/, '$1 70');
-  const refused = await run('apply', '--yes', file);
+  const refused = await run('apply', '--yes', '--merge', file);
   expect([refused.code, refused.stderr]).toEqual([1, expect.stringContaining('pools.api.backends.b1.weight')]);
-  await runOk(['apply', '--yes', '--merge', file]);
+  if (!hasScript) return;
+  expect((await runWithPrompt(`apply ${file}`, 'win the conflicts', 'y\r'))[0]).toBe(0);
   expect([(await backend('b1')).weight, (await backend('b2')).weight]).toEqual([70, 61]);
 });
 

@@ -25,7 +25,7 @@ export const FEATURE_LEVELS = [
     features: {},
     shims: [],
     fallbacks: [
-      'cli/src/commands/configuration/apply-cluster.ts',
+      'cli/src/commands/configuration/apply-proposal.ts',
       'cli/src/commands/configuration/rollback.ts',
       'cli/src/commands/inspect/cluster.ts',
       'cli/src/commands/inspect/explain.ts',
@@ -176,6 +176,7 @@ export const FEATURE_LEVELS = [
       'cli/src/commands/operations/upgrade.ts',
       'cli/src/document/concurrent-changes.ts',
       'cli/src/document/file-base.ts',
+      'cli/src/document/lineage.ts',
       'controlplane/src/features/backend-usage/cluster-usage.ts',
       'controlplane/src/features/quotas/hub/messages.ts',
       'controlplane/src/features/quotas/messages.ts',

@@ -1,142 +1,137 @@
-/**
- * Merges a file with the cluster's configuration, from the base that `file-base.ts` has found. A file that is still as it
- * was saved is merged only with `--merge`. Otherwise, applying it is taken as a request to restore that revision.
- */
-import { type Config, FlotillaError, isSame, merge, type RevisionSummary } from '@flotilla/shared';
+/** Reads what the cluster has stored about a file, and applies the rule in `apply-rule.ts` to it. */
+import { type Config, FlotillaError, type RevisionSummary } from '@flotilla/shared';
 import { certificateDigest } from '@flotilla/shared/runtime';
 import { KEPT_SETTINGS } from '@flotilla/shared/schema';
 import type { ApiClient } from '../client/index.ts';
 import { HISTORY_MAX_COUNT } from '../limits.ts';
+import { decide, type Decision, type Situation } from './apply-rule.ts';
 import type { ConfigSource } from './config-source.ts';
 import type { FileBase } from './file-base.ts';
 import { contentAt } from './git-history.ts';
+import type { Version } from './lineage.ts';
 import { KEY_PLACEHOLDER, normalize, toDocument } from './normalize.ts';
-import { isSameOrigin, type Origin } from './revision-line.ts';
+import { type Archive, isStored, possibleBases } from './possible-bases.ts';
 
 export interface ConcurrentChanges {
-  /** The revision that the file is based on. */
-  readonly revision: number;
-  /** The revisions made since then, newest first. */
+  /** The revisions made since the base, newest first. */
   readonly items: readonly RevisionSummary[];
-  /** The base and current configurations, or null if the base is no longer stored. */
-  readonly changed: { readonly before: Config; readonly after: Config } | null;
+  readonly before: Config;
+  readonly after: Config;
   /** The file's content merged with the cluster's changes. */
-  readonly merged: object | null;
+  readonly merged: object;
   /** Whether the merged content has the value of a secret, and not only its placeholder. */
-  readonly hasSecretValues?: boolean;
+  readonly hasSecretValues: boolean;
   /** Paths that the file and the cluster changed differently. */
   readonly conflicts: readonly string[];
 }
 
 export interface Comparison {
-  /** The revision that the file was compared with, if it has a revision comment. */
+  readonly decision: Decision;
+  /** Set if the decision is to merge. */
+  readonly others?: ConcurrentChanges;
+  /** The current revision, if the file has a revision comment. */
   readonly revision?: number | undefined;
-  /** Null if there is nothing to merge, for example because the cluster has not changed since the file was saved. */
-  readonly others: ConcurrentChanges | null;
-  /** The revision that shows which states, certificates and secrets were edited. If null, the server infers that. */
-  readonly base: number | null;
+  /** The latest revision that was equal to the file. It is absent if the file names no revision of this cluster. */
+  readonly since?: number;
+  /** That revision, if it is still stored. It shows the server which states, certificates and secrets were edited. */
+  readonly base?: number | undefined;
   /** The ID of the stored input that takes the place of `base`. */
   readonly input?: number | undefined;
-  /** True if the document to send has the cluster's backend states, except for those that the file edits. */
-  readonly isMerged?: boolean;
-  /** Set if the result may surprise the author of the file. */
-  readonly warning?: string;
+  /** Whether `base` or `input` is certainly what the file was edited from. */
+  readonly isBaseCertain?: boolean;
 }
 
-interface SavedFile extends FileBase {
+interface Request extends Pick<Situation, 'option' | 'asks'> {
   readonly source: ConfigSource;
   /** The canonical form of `source`. */
   readonly document: object;
-  /** The user wants to keep the cluster's changes, even if the file has no edits. */
-  readonly mustMerge: boolean;
-  readonly overwrites: boolean;
+  readonly isExact: boolean;
 }
 
-export async function compareWithCluster(client: ApiClient, file: SavedFile): Promise<Comparison> {
-  const { items: all } = await client.get('GET /v1/config/history', { query: { limit: HISTORY_MAX_COUNT } });
-  const { saved, input } = file;
-  const [revision, oldest] = [all[0]?.revision, all.at(-1)];
-  if (oldest === undefined) return { others: null, base: null };
-  if (!isStored(all, saved) && !(oldest.previousRevision >= saved.revision && oldest.at > saved.at))
-    return {
-      revision,
-      others: null,
-      base: null,
-      warning: 'the file was saved from another cluster, so nothing is merged',
-    };
-  return { ...(await compare(client, file, all)), revision, input: input?.id };
-}
-
-const isStored = (all: readonly RevisionSummary[], origin: Origin): boolean =>
-  all.some((item) => isSameOrigin(item, origin));
-
-async function compare(client: ApiClient, file: SavedFile, all: readonly RevisionSummary[]): Promise<Comparison> {
-  const { saved, applied, input } = file;
-  // The latest revision that was equal to the file.
-  const origin = input?.isEqual ? input.result : (applied?.base ?? saved);
-  const { revision } = origin;
-  const base = isStored(all, origin) ? revision : null;
-  const items = all.filter((item) => item.revision > revision);
-  if (file.overwrites || items.length === 0) return { others: null, base };
-  const yours = normalize(file.document);
+export async function compareWithCluster(
+  client: ApiClient,
+  request: Request,
+  fileBase: FileBase | null,
+): Promise<Comparison> {
+  const withoutBase = { decision: decide({ ...request, versions: null }) };
+  if (fileBase === null) return withoutBase;
+  const { items: history } = await client.get('GET /v1/config/history', { query: { limit: HISTORY_MAX_COUNT } });
+  const { saved, own, start, suspects } = fileBase;
+  const [revision, oldest] = [history[0]?.revision, history.at(-1)];
+  // A cluster without a configuration has nothing that a merge could keep.
+  if (oldest === undefined) return { decision: { action: 'replace', isMerged: false }, since: 0 };
+  const isDisplaced = oldest.previousRevision >= saved.revision && oldest.at > saved.at;
+  if (!isStored(history, saved) && !isDisplaced) return { ...withoutBase, revision };
+  const version = own ?? start;
+  const origin = version !== undefined && (version.isEqual || version.id === undefined) ? version.result : saved;
+  const items = history.filter((item) => item.revision > origin.revision);
+  const base = isStored(history, origin) ? origin.revision : undefined;
+  const known = { revision, since: origin.revision, base, input: version?.id };
+  const isBaseCertain = suspects.length === 0 && (base ?? version?.id) !== undefined;
+  const replacing = { ...known, isBaseCertain, decision: { action: 'replace', isMerged: false } } as const;
+  if (
+    request.option === 'overwrite' ||
+    (items.length === 0 && suspects.length === 0 && (own === undefined || own === start))
+  )
+    return replacing;
+  const file = normalize(request.document);
   // If the file is invalid, the API has the error message.
-  if (yours === null && base !== null) return { others: null, base };
-  const after = normalize(await client.get('GET /v1/config'));
-  const stored = after && yours && (await readBase(client, file, base, { after, yours }));
-  const previous =
-    stored && input === null && applied?.equalsBase === false ? await readCommit(file, applied.id, stored) : stored;
-  const before = previous ?? stored;
-  if (!before || !after || !yours)
-    return { others: { revision, items, changed: null, merged: null, conflicts: [] }, base };
-  // Only the file as it was saved is a request to restore. A pipeline that repeats a later commit must discard nothing.
-  const mayRestore = !file.mustMerge && isSameOrigin(origin, saved) && applied?.equalsBase !== false;
-  if (mayRestore && isSame(yours, before) && isSame(yours, await configAt(client, base)))
-    return { others: null, base, warning: `the file equals revision ${revision}, so it reverts the later changes` };
-  const { value, conflicts } = merge(comparable(before, yours), comparable(after, yours), yours);
-  if (conflicts.length === 0 && isSame(value, yours)) return { others: null, base, isMerged: true };
+  if (file === null)
+    await request.source.withLocations(client.dryRun('PUT /v1/config', { yaml: JSON.stringify(request.document) }));
+  const current = normalize(await client.get('GET /v1/config'));
+  if (file === null || current === null)
+    return { ...known, decision: { action: 'refuse', refusal: 'lost', paths: [] } };
+  const archive = archiveOf(client, { ...request, history, file, current });
+  const bases = await possibleBases(archive, file, fileBase);
+  const live = withAddedSecrets(comparable(current, file, request.isExact), bases.base, file);
+  const decision = decide({ ...request, versions: { ...bases, file, live } });
+  const result = { ...known, decision, isBaseCertain: !bases.alternatives.some(({ doubt }) => doubt === 'lineage') };
+  if (decision.action !== 'merge' || bases.base === null) return result;
+  const { value, conflicts } = decision.merged;
   const hasSecretValues = value.secrets.some((secret) => secret.value !== KEY_PLACEHOLDER);
-  const others = { revision, items, changed: { before, after }, merged: toDocument(value), hasSecretValues, conflicts };
-  if (previous !== null && !file.isAmbiguous) return { others, base, isMerged: true };
-  const earlier = file.isAmbiguous
-    ? 'without --commit, earlier input'
-    : 'the commit that was merged last was not stored. It';
   return {
-    others,
-    base,
-    isMerged: true,
-    warning: `${earlier} counts as the changes of others, so a merge does not revert it`,
+    ...result,
+    others: { items, before: bases.base, after: live, merged: toDocument(value), hasSecretValues, conflicts },
   };
 }
 
-/** Returns what the file contained when it was last applied or saved, or null if that is no longer stored. */
-async function readBase(
+function archiveOf(
   client: ApiClient,
-  { input }: SavedFile,
-  revision: number | null,
-  { after, yours }: { readonly after: Config; readonly yours: Config },
-): Promise<Config | null> {
-  if (input === null) return configAt(client, revision);
-  const config = normalize((await client.get('GET /v1/config/inputs', { query: { id: input.id } })).config);
-  if (config === null) return null;
-  const pems = new Map(
-    [...after.certificates, ...yours.certificates].map(({ certPem }) => [certificateDigest(certPem), certPem]),
-  );
-  const certificates = config.certificates.map((item) => ({
-    ...item,
-    certPem: pems.get(item.certPem) ?? item.certPem,
-  }));
-  return { ...config, certificates };
+  { source, isExact, history, file, current }: Request & Pick<Archive, 'history'> & { file: Config; current: Config },
+): Archive {
+  const readRevision = async (revision: number): Promise<Config | null> =>
+    history.some((item) => item.revision === revision || item.previousRevision === revision)
+      ? normalize((await client.get('GET /v1/config/history/:revision', { params: { revision } })).config)
+      : null;
+  const readVersion = async ({ id, file: { commit = '' }, result, isEqual }: Version): Promise<Config | null> => {
+    if (id === undefined) {
+      const stored = isStored(history, result) ? await readRevision(result.revision) : null;
+      return stored === null || isEqual ? stored : readCommit(source, commit, stored);
+    }
+    const config = normalize((await client.get('GET /v1/config/inputs', { query: { id } })).config);
+    if (config === null) return null;
+    const pems = new Map(
+      [...current.certificates, ...file.certificates].map(({ certPem }) => [certificateDigest(certPem), certPem]),
+    );
+    const certificates = config.certificates.map((item) => ({
+      ...item,
+      certPem: pems.get(item.certPem) ?? item.certPem,
+    }));
+    return { ...config, certificates };
+  };
+  const toComparable = (config: Config | null): Config | null => config && comparable(config, file, isExact);
+  return {
+    history,
+    configAt: (revision) => readRevision(revision).then(toComparable),
+    contentOf: (version) => readVersion(version).then(toComparable),
+  };
 }
 
 /**
  * Version 0.5.0 stores only the ID of a commit that it merges, so the next merge must read it from Git. Git lacks the
  * values of variables, secrets and certificate files. Returns null if the commit cannot be read.
  */
-async function readCommit(
-  { source }: SavedFile,
-  id: string,
-  { certificates, secrets }: Config,
-): Promise<Config | null> {
+async function readCommit(source: ConfigSource, id: string, { certificates, secrets }: Config): Promise<Config | null> {
   const text = source.hasVariables ? null : contentAt(source.path, id);
   try {
     const config = text === null ? null : normalize(await source.withText(text).canonical());
@@ -148,19 +143,35 @@ async function readCommit(
   }
 }
 
-const configAt = async (client: ApiClient, revision: number | null): Promise<Config | null> =>
-  revision === null
-    ? null
-    : normalize((await client.get('GET /v1/config/history/:revision', { params: { revision } })).config);
-
-/** Removes differences that are no edits: the cluster hides private keys, and keeps some settings if a file omits them. */
-function comparable(config: Config, yours: Config): Config {
-  const own = new Map(yours.certificates.map((item) => [item.name, item]));
+/**
+ * Removes differences that are no edits: the cluster hides private keys, and keeps some settings if a file omits them.
+ * With `--exact`, the file's certificates and backend states always win.
+ */
+function comparable(config: Config, file: Config, isExact: boolean): Config {
+  const own = new Map(file.certificates.map((item) => [item.name, item]));
   const certificates = config.certificates.map((item) => {
     const same = own.get(item.name);
+    if (isExact && same !== undefined && same.certPem !== '' && item.certPem !== '') return same;
     return same?.certPem === item.certPem && same.keyPem && item.keyPem ? { ...item, keyPem: same.keyPem } : item;
   });
-  const omitted = KEPT_SETTINGS.filter((name) => typeof yours.settings[name] !== 'boolean');
-  const settings = { ...config.settings, ...Object.fromEntries(omitted.map((name) => [name, yours.settings[name]])) };
-  return { ...config, certificates, settings } as Config;
+  const omitted = KEPT_SETTINGS.filter((name) => typeof file.settings[name] !== 'boolean');
+  const settings = { ...config.settings, ...Object.fromEntries(omitted.map((name) => [name, file.settings[name]])) };
+  return { ...config, certificates, settings, pools: isExact ? withStatesOf(file, config) : config.pools } as Config;
+}
+
+function withStatesOf(file: Config, { pools }: Config): Config['pools'] {
+  const states = new Map(
+    file.pools.flatMap(({ name, backends }) => backends.map(({ id, state }) => [`${name}/${id}`, state])),
+  );
+  return pools.map((pool) => ({
+    ...pool,
+    backends: pool.backends.map((item) => ({ ...item, state: states.get(`${pool.name}/${item.id}`) ?? item.state })),
+  }));
+}
+
+/** Only the server can tell whether a secret that both sides have added has the same value. */
+function withAddedSecrets(live: Config, base: Config | null, file: Config): Config {
+  const added = new Map(file.secrets.map((secret) => [secret.name, secret]));
+  for (const { name } of base?.secrets ?? []) added.delete(name);
+  return { ...live, secrets: live.secrets.map((secret) => added.get(secret.name) ?? secret) };
 }

@@ -1,7 +1,4 @@
-/**
- * Finds the base of a saved file: its last input, which the cluster stores, or else the revision in its comment. Two
- * users can save the same revision, so a file is identified by its comment together with its location.
- */
+/** Gathers what identifies a saved file, finds its earlier versions, and records it after it was applied. */
 import { hash } from 'node:crypto';
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
@@ -16,24 +13,20 @@ import {
   headOf,
   isAncestor,
   isCommitted,
+  isInHead,
   pathInRepository,
+  visibleCommits,
 } from './git-history.ts';
+import { type Ancestry, type FileFacts, type Lineage, lineageOf, relationOf, type Version } from './lineage.ts';
 import { isSameOrigin, type Origin, originOf, renewOrigin } from './revision-line.ts';
 import { fileOfStandardInput } from './standard-input.ts';
 
-export interface FileBase {
-  /** The revision in the file's comment. */
-  readonly saved: Origin;
-  /** The commit that has exactly this text, if any. */
-  readonly commit: string | null;
+export interface FileBase extends Lineage, Pick<FileFacts, 'saved' | 'commit'> {
   /** The path in the repository. It is null outside Git, and if the user has named the commit. */
   readonly gitPath: string | null;
   /** Identifies the file to the cluster. Null if the cluster cannot store inputs yet. */
   readonly identity: AppliedInput['file'] | null;
-  readonly input: AppliedInput | null;
-  /** Whether an input with the same comment exists, which standard input may or may not continue. */
-  readonly isAmbiguous: boolean;
-  /** The earlier commit of this file, as version 0.5.0 records it. It counts only without `input`. */
+  /** The earlier commit of this file, as version 0.5.0 records it. */
   readonly applied: AppliedCommit | null;
 }
 
@@ -52,35 +45,53 @@ export async function readFileBase(client: ApiClient, source: ConfigSource, give
   const gitPath = head !== null && given === undefined ? pathInRepository(path) : null;
   const commit = given ?? (head !== null && isCommitted(path, text) ? head : null);
   const localPath = path === '-' ? null : hash('sha256', `${hostname()}:${resolve(path)}`);
-  const knowsAncestors = head !== null && hasFullHistory(path);
-  const isOwn = (file: AppliedInput['file']): boolean => {
-    if (!isSameOrigin(file.saved, saved)) return false;
-    if (file.commit === undefined) return file.path === localPath;
-    if (head === null || (gitPath !== null && (file.path ?? gitPath) !== gitPath)) return false;
-    // For a branch that lacks an applied commit, that commit is the change of another user.
-    return !knowsAncestors || isAncestor(path, file.commit, head);
-  };
   const { isSupported = false, inputs = [] } =
     (await client.get('GET /v1/config/inputs').catch(nullIfUnsupported)) ?? {};
-  const last = head === null ? null : (await client.get('GET /v1/applied-commit').catch(nullIfUnsupported))?.commit;
-  const applied = last && isOwn({ ...last, commit: last.id }) ? last : null;
-  const isByOlderVersion = applied !== null && !inputs.some(({ file }) => file.commit === applied.id);
-  const usable = isByOlderVersion ? [] : inputs.filter(({ isUndone }) => !isUndone);
-  const input =
-    usable.find(({ file }) => isOwn(file)) ??
-    usable.find(({ isEqual, result }) => isEqual && isSameOrigin(result, saved)) ??
-    null;
+  const last = (await client.get('GET /v1/applied-commit').catch(nullIfUnsupported))?.commit ?? null;
+  const recorded = last && versionOf(last);
+  const isByOlderVersion = recorded !== null && !inputs.some(({ file }) => file.commit === recorded.file.commit);
+  const versions = [...(isByOlderVersion ? [recorded] : []), ...inputs.filter(({ isUndone }) => !isUndone)];
+  const git =
+    head === null
+      ? null
+      : {
+          ancestry: ancestryOf(path, given, versions),
+          mayHaveHad: (other: string) => gitPath === null || other === gitPath || !isInHead(path, other),
+        };
+  const facts = { saved, commit, localPath, git };
   const location = commit === null ? localPath : gitPath;
   const identity = { saved, ...(commit !== null && { commit }), ...(location !== null && { path: location }) };
+  const isOwn = recorded !== null && isSameOrigin(recorded.file.saved, saved) && relationOf(recorded, facts) === 'own';
   return {
+    ...lineageOf(versions, facts),
     saved,
     commit,
     gitPath,
     identity: isSupported ? identity : null,
-    input,
-    isAmbiguous: path === '-' && commit === null && usable.some(({ file }) => isSameOrigin(file.saved, saved)),
-    applied: isByOlderVersion || input !== null ? applied : null,
+    applied: isOwn ? last : null,
   };
+}
+
+const versionOf = ({ id, path, saved, base, equalsBase }: AppliedCommit): Version => ({
+  file: { saved, commit: id, ...(path !== undefined && { path }) },
+  result: base,
+  isEqual: equalsBase,
+});
+
+function ancestryOf(
+  path: string,
+  given: string | undefined,
+  versions: readonly Version[],
+): (commit: string) => Ancestry {
+  const head = given ?? 'HEAD';
+  if (hasFullHistory(path) && isAncestor(path, head, head))
+    return (commit) => (isAncestor(path, commit, head) ? 'yes' : 'no');
+  if (given !== undefined) return () => 'declared';
+  const visible = visibleCommits(path);
+  const isVisible = (commit: string): boolean => visible.some((id) => id.startsWith(commit));
+  // If the clone reaches back to an applied commit, it also shows all that came after that one.
+  const isDeepEnough = versions.some(({ file }) => file.commit !== undefined && isVisible(file.commit));
+  return (commit) => (isVisible(commit) ? 'yes' : isDeepEnough ? 'no' : 'unknown');
 }
 
 /** Returns the revision with its time, or null if it has left the history. */
@@ -96,7 +107,7 @@ export async function originAt(client: ApiClient, revision: number): Promise<Ori
  */
 export async function recordCommit(
   client: ApiClient,
-  { saved, commit, gitPath, applied }: FileBase,
+  { saved, commit, gitPath, applied }: Pick<FileBase, 'saved' | 'commit' | 'gitPath' | 'applied'>,
   equal: Origin | null,
 ): Promise<boolean> {
   if (commit === null) return false;

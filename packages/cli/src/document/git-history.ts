@@ -43,6 +43,15 @@ export const hasFullHistory = (file: string): boolean =>
 export const isAncestor = (file: string, older: string, newer: string): boolean =>
   git(file, 'merge-base', '--is-ancestor', '--end-of-options', older, newer) !== null;
 
+/** Returns the commits that a shallow clone has, and the parents that they name. */
+export function visibleCommits(file: string): string[] {
+  const log = git(file, 'log', '--pretty=raw', '--no-color', 'HEAD', '--') ?? '';
+  return [...log.matchAll(/^(?:commit|parent) (\w+)/gm)].map(([, id = '']) => id);
+}
+
+/** Whether HEAD has something at `path`, which is relative to the root of the repository. */
+export const isInHead = (file: string, path: string): boolean => git(file, 'cat-file', '-e', `HEAD:${path}`) !== null;
+
 /** Whether a commit changed only the revision comment, as those of `apply && git commit -a` do. */
 export function hasRevisionCommits(file: string): boolean {
   const filter = ['-G^# revision [0-9]+ of ', `--max-count=${COMMENT_CHANGES_MAX_COUNT}`];

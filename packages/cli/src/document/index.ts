@@ -1,6 +1,7 @@
 /** Reads configuration documents. What needs the schemas, which are slow to load, is imported on demand. */
 import type { Command } from 'commander';
 
+export type { Decision } from './apply-rule.ts';
 export type { Comparison, ConcurrentChanges } from './concurrent-changes.ts';
 export type { ConfigFiles, ConfigSource, Merge } from './config-source.ts';
 export * from './document-file.ts';

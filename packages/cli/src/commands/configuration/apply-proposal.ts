@@ -1,0 +1,135 @@
+/** Builds the request that replaces the configuration with a whole-cluster file, previews it and sends it. */
+import type { DryRunResponse } from '@flotilla/shared';
+import { type ApiClient, ApiError, joinQueries } from '../../client/index.ts';
+import {
+  type Comparison,
+  type ConfigFiles,
+  type ConfigSource,
+  type FileBase,
+  loadConcurrentChanges,
+  loadConfigSource,
+  type Merge,
+  readFileBase,
+} from '../../document/index.ts';
+import { colors, remark } from '../../output/index.ts';
+
+/** What `apply` and `diff` send to the cluster. */
+export interface Proposal extends Comparison {
+  readonly source: ConfigSource;
+  /** Null if the file has no revision comment, or restores a backup. */
+  readonly fileBase: FileBase | null;
+  readonly merge: Merge | undefined;
+  readonly own: object;
+  readonly yaml: string;
+  readonly hasApps: boolean;
+}
+
+interface ProposalOptions {
+  readonly expandEnv?: boolean;
+  readonly commit?: string;
+  readonly yes?: boolean;
+  readonly merge?: boolean;
+  readonly overwrite?: boolean;
+  readonly exact?: boolean;
+}
+
+export async function prepare(client: ApiClient, files: ConfigFiles, options: ProposalOptions): Promise<Proposal> {
+  const { ConfigSource } = await loadConfigSource();
+  const source = new ConfigSource(files, { expandEnv: options.expandEnv });
+  const own = await source.canonical();
+  const { compareWithCluster } = await loadConcurrentChanges();
+  const fileBase = await readFileBase(client, source, options.commit);
+  const option = options.overwrite === true ? 'overwrite' : options.merge === true ? 'merge' : null;
+  const request = {
+    source,
+    document: own,
+    option,
+    asks: options.yes !== true,
+    isExact: options.exact === true,
+  } as const;
+  const comparison = await compareWithCluster(client, request, fileBase);
+  const merged = comparison.others?.merged;
+  return {
+    ...comparison,
+    source,
+    // A backup is not recorded and keeps its comment, so that it can be restored again.
+    fileBase: comparison.decision.action === 'restore' ? null : fileBase,
+    merge: merged && { merged, own },
+    own,
+    yaml: JSON.stringify(merged ?? own),
+    hasApps: options.exact !== true && (await hasApps(client)),
+  };
+}
+
+/** An older node lacks the route, and rejects `keep=apps`. */
+async function hasApps(client: ApiClient): Promise<boolean> {
+  try {
+    return (await client.get('GET /v1/apps')).items.length > 0;
+  } catch (error) {
+    if (error instanceof ApiError && error.code === 'NOT_FOUND') return false;
+    throw error;
+  }
+}
+
+/** Returns the query parameters that make the server keep apps, renewed certificates, rotated secrets and backend states. */
+export function keepQuery({ decision, others, base, hasApps }: Proposal): string {
+  // A merged document has the current values, except where the file changes them. Secrets are the exception,
+  // because only the server can compare their values.
+  const isMerged = decision.action === 'merge' || (decision.action === 'replace' && decision.isMerged);
+  const values = others?.hasSecretValues === false ? [] : isMerged ? ['certificates'] : ['certificates', 'states'];
+  const keep = [...values, ...(hasApps ? ['apps'] : [])];
+  return keep.length === 0 ? '' : `keep=${keep.join(',')}${base === undefined ? '' : `&base=${base}`}`;
+}
+
+const inputQuery = ({ input }: Proposal): string => (input === undefined ? '' : `input=${input}`);
+
+/**
+ * Replaces the configuration, and stores the file as its next base. If-Match ensures that exactly the previewed changes
+ * are applied, or none. A change that others made between the comparison and the preview also fails it.
+ */
+export async function write(client: ApiClient, proposal: Proposal, query: string, previewed: string) {
+  const { fileBase, own, merge, yaml, revision } = proposal;
+  const options = { query: joinQueries(query, inputQuery(proposal)), ifMatch: revision?.toString() ?? previewed };
+  if (!fileBase?.identity) return client.call('PUT /v1/config', { ...options, yaml });
+  const body = { file: fileBase.identity, document: own, merged: merge?.merged };
+  const response = await client.call('POST /v1/config/inputs', { ...options, body });
+  // The preview has shown the warnings about the document.
+  for (const { path, message } of response.body.warnings ?? [])
+    if (path === 'file') remark(colors.yellow(`warning: ${message}`));
+  return response;
+}
+
+export interface DryRunResult {
+  readonly body: DryRunResponse;
+  /** The query parameters that the server accepted. */
+  readonly query: string;
+}
+
+/** Asks the cluster what the document would change, without applying it. */
+export async function dryRun(client: ApiClient, proposal: Proposal, query: string): Promise<DryRunResult> {
+  const { source, merge, yaml } = proposal;
+  try {
+    const previewing = client.dryRun('PUT /v1/config', { query: joinQueries(query, inputQuery(proposal)), yaml });
+    return { body: await source.withLocations(previewing, merge), query };
+  } catch (error) {
+    const isTooOld =
+      error instanceof ApiError &&
+      error.code === 'BAD_REQUEST' &&
+      /\bkeep\b/.test(JSON.stringify([error.message, error.details]));
+    if (!isTooOld || !query.includes('keep=') || proposal.hasApps) throw error;
+    remark('This node runs an older version, which also replaces renewed certificates and backend states.');
+    return dryRun(client, proposal, query.replace(/&?keep=.*/, ''));
+  }
+}
+
+/** Prints the kept values and the warnings of a dry run. Returns the rendered diff, or '' if nothing changes. */
+export async function preview(
+  { source, merge }: Proposal,
+  { kept = [], warnings, diff }: DryRunResponse,
+): Promise<string> {
+  if (kept.length > 0)
+    remark(`Keeping the current values (add --exact to replace them):\n${kept.map((path) => `  ${path}`).join('\n')}`);
+  source.warn(warnings, merge);
+  const { renderDiff } = await import('../../output/diff.ts');
+  return renderDiff(diff);
+}

@@ -1,0 +1,178 @@
+/** Tests that `apply` honors its options, and fails instead of guessing what a whole-cluster file means. */
+import { execFileSync } from 'node:child_process';
+import { mkdtempSync, renameSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
+import { Cluster } from '../harness/cluster.ts';
+import { flotilla } from '../harness/process.ts';
+
+let cluster: Cluster;
+let file: string;
+let comment: string;
+let revision: number;
+
+async function call(method: string, path: string, body?: object) {
+  const response = await cluster.node('n1').call(method, path, { body });
+  expect(response.status, JSON.stringify(response.body)).toBeLessThan(300);
+  return response.body;
+}
+const run = (...args: string[]) => flotilla(args, { env: { FLOTILLA_SERVER: cluster.node('n1').api } });
+const gitIn = (cwd: string, ...args: string[]) =>
+  execFileSync('git', ['-c', 'user.name=Test', '-c', 'user.email=test@example.com', ...args], {
+    cwd,
+    env: { PATH: process.env['PATH'] },
+    stdio: 'pipe',
+  });
+const newFile = () => join(mkdtempSync(join(cluster.directory, 'files-')), 'cluster.yaml');
+
+/** Each letter is a pool. */
+const documentOf = (names: string, rest = {}) => ({
+  pools: names
+    .split('')
+    .map((name) => ({ name, health: { protocol: 'none' }, backends: [{ id: 'b1', address: '127.0.0.1:9' }] })),
+  ...rest,
+});
+const withUsers = (value: string) => ({ secrets: [{ name: 'users', value }] });
+const write = (names: string, rest = {}) =>
+  writeFileSync(file, `${comment}\n${JSON.stringify(documentOf(names, rest))}`);
+function commit(names: string): void {
+  write(names);
+  for (const args of [['init'], ['add', '--all'], ['commit', '--allow-empty', '-m', `Change ${file}`]])
+    gitIn(dirname(file), ...args);
+}
+function shallowClone(): string {
+  const clone = newFile();
+  gitIn(dirname(clone), 'clone', '--depth', '1', `file://${dirname(file)}`, '.');
+  return clone;
+}
+const pools = async () =>
+  ((await call('GET', '/v1/pools')).items as { name: string }[])
+    .map(({ name }) => name)
+    .sort()
+    .join('');
+const addPool = (name: string) => call('PUT', `/v1/pools/${name}`, documentOf(name).pools[0]);
+const state = async () => (await call('GET', '/v1/pools/a/backends/b1')).state;
+const drain = () => call('PATCH', '/v1/pools/a/backends/b1', { state: 'draining' });
+
+/** Expects these pools afterwards. With `refusal`, the command must fail with such a message. */
+async function expectApply(args: string[], names: string, refusal?: RegExp): Promise<string> {
+  const { code, stderr } = await run('apply', '--yes', '--wait', 'commit', ...args);
+  expect([code, await pools()], stderr).toEqual([refusal ? 1 : 0, names]);
+  expect(stderr).toMatch(refusal ?? /^/);
+  return stderr;
+}
+async function save(): Promise<void> {
+  [comment = ''] = (await run('get', 'config')).stdout.split('\n');
+}
+
+beforeAll(async () => {
+  cluster = await Cluster.start({ nodes: 1, backends: 1 });
+});
+beforeEach(async () => {
+  await call('PUT', '/v1/config', documentOf('z'));
+  ({ revision } = await call('PUT', '/v1/config', documentOf('a')));
+  file = newFile();
+  await save();
+});
+afterAll(() => cluster?.[Symbol.asyncDispose]());
+
+it('refuses --merge for a directory, and for a file that names no revision of the cluster', async () => {
+  write('b');
+  await expectApply(['--merge', dirname(file)], 'a', /--merge needs[^]*omit --merge/);
+  for (comment of ['', comment.replace(/ of \d{4}/, ' of 2999')]) {
+    write('b');
+    await expectApply(['--merge', file], 'a', /--merge needs/);
+  }
+  expect(await expectApply([dirname(file)], 'b')).toContain('comments do not count in a directory');
+});
+
+it('restores a backup any number of times, but not a file that was applied as it is', async () => {
+  write('a');
+  for (const name of ['b', 'c']) {
+    await addPool(name);
+    expect(await expectApply([file], 'a')).toContain('reverts the later changes');
+  }
+  await expectApply([file], 'a');
+  await drain();
+  await expectApply([file], 'a');
+  await addPool('d');
+  await expectApply([file], 'ad', /add --merge/);
+});
+
+it('lets neither an old pipeline nor a second repository in a shallow clone delete a newer pool', async () => {
+  commit('ab');
+  const old = shallowClone();
+  await expectApply(['--merge', shallowClone()], 'ab');
+  commit('abc');
+  await expectApply(['--merge', shallowClone()], 'abc');
+  await expectApply(['--merge', old], 'abc', /pools\.c: either[^]*--unshallow/);
+  file = newFile();
+  commit('ad');
+  await expectApply(['--merge', shallowClone()], 'abc', /--unshallow/);
+  await expectApply(['--merge', file], 'abcd');
+});
+
+it('does not revive a deleted pool if the file is renamed', async () => {
+  commit('ab');
+  await expectApply([file], 'ab');
+  await call('DELETE', '/v1/pools/b');
+  renameSync(file, (file = join(dirname(file), 'production.yaml')));
+  commit('abc');
+  await expectApply(['--merge', file], 'ac');
+});
+
+it('refuses a file outside Git that may have been renamed, if that matters', async () => {
+  await addPool('x');
+  write('ab');
+  await expectApply(['--merge', file], 'abx');
+  await call('DELETE', '/v1/pools/b');
+  file = newFile();
+  write('abc');
+  await expectApply(['--merge', file], 'ax', /pools\.b: either/);
+});
+
+it('refuses a commit that still has an edit which was rolled back', async () => {
+  commit('b');
+  await expectApply([file], 'b');
+  await call('POST', '/v1/config/rollback', { revision });
+  commit('c');
+  await expectApply(['--merge', file], 'a', /a rollback has undone[^]*pools\.a: [^]*--overwrite/);
+  await expectApply(['--overwrite', file], 'c');
+});
+
+it('reverts a commit that has saved the file again', async () => {
+  commit('ab');
+  await expectApply([file], 'ab');
+  await save();
+  commit('abc');
+  await expectApply([file], 'abc');
+  gitIn(dirname(file), 'revert', '--no-edit', 'HEAD');
+  await expectApply([file], 'ab');
+});
+
+it('replaces backend states in a merge with --exact', async () => {
+  await Promise.all([drain(), addPool('b')]);
+  write('ac');
+  await expectApply(['--merge', '--exact', file], 'abc');
+  expect(await state()).toBe('enabled');
+});
+
+it('refuses to replace a secret that another user has changed too', async () => {
+  write('a', withUsers('first'));
+  await expectApply([file], 'a');
+  await call('PUT', '/v1/secrets/users', { value: 'theirs' });
+  write('ab', withUsers('ours'));
+  await expectApply(['--merge', file], 'a', /secrets\.users: changed in both/);
+});
+
+it('reverts a secret of a file without a revision only with --overwrite, and records its commit', async () => {
+  comment = '';
+  for (const value of ['alice', 'alice, guest']) await call('PUT', '/v1/config', documentOf('a', withUsers(value)));
+  await drain();
+  write('a', withUsers('alice'));
+  await expectApply([file], 'a', /secrets\.users: another file[^]*--overwrite/);
+  await expectApply(['--overwrite', '--commit', 'abcdef0', file], 'a');
+  const { diff } = await call('PUT', '/v1/config?dryRun=true', documentOf('a', withUsers('alice')));
+  expect(diff.changes).toMatchObject([{ path: 'pools.a.backends.b1.state' }]);
+  expect((await call('GET', '/v1/applied-commit')).commit.id).toBe('abcdef0');
+});
