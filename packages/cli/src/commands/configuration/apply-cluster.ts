@@ -35,7 +35,7 @@ export interface ApplyOptions extends GuardOptions {
   readonly wait: string;
 }
 
-type Choices = Pick<ApplyOptions, 'yes' | 'overwrite' | 'exact' | 'force'>;
+type Choices = Pick<ApplyOptions, 'yes' | 'merge' | 'overwrite' | 'exact' | 'force'>;
 
 export type DiffOptions = Pick<ApplyOptions, 'expandEnv' | 'commit'>;
 
@@ -108,8 +108,16 @@ const forceQuery = ({ force }: Choices): string => (force === true ? 'force=true
 const doubtfulOf = ({ isBaseCertain }: Proposal, { body }: DryRunResult): readonly string[] =>
   isBaseCertain === true ? [] : (body.doubtful ?? []);
 
-const conflictsOf = ({ others }: Proposal, { body }: DryRunResult, { overwrite }: Choices): string[] =>
-  overwrite === true ? [] : [...new Set([...(others?.conflicts ?? []), ...(body.conflicts ?? [])])];
+function conflictsOf({ others, hasApps }: Proposal, { body }: DryRunResult, { overwrite }: Choices): string[] {
+  if (overwrite === true) return [];
+  const prefixOf = (path: string): string => `${path.replace(/\[.*/, '')}.`;
+  const changed = body.diff.changes.map(({ path }) => prefixOf(path));
+  // Removing a site from the file contradicts nobody if an app has taken it over, because the app stays.
+  const takesEffect = (prefix: string): boolean =>
+    changed.some((path) => path.startsWith(prefix) || prefix.startsWith(path));
+  const conflicts = (others?.conflicts ?? []).filter((path) => !hasApps || takesEffect(prefixOf(path)));
+  return [...new Set([...conflicts, ...(body.conflicts ?? [])])];
+}
 
 /** Completes the decision with what only the server can compare: secrets, and the values that it keeps. */
 async function refusalOf(
@@ -129,9 +137,9 @@ async function refusalOf(
   if (doubtful.length > 0) return { reason: 'doubtful', path, paths: doubtful };
   const conflicts = conflictsOf(proposal, previewed, options);
   if (conflicts.length > 0 && options.yes === true) return { reason: 'conflict', path, paths: conflicts };
-  if (decision.action !== 'merge' || decision.refusal === null) return null;
+  if (decision.action !== 'merge' || decision.refusal === null || options.merge === true) return null;
   const isHarmless = options.exact !== true && (await needsNoMerge(client, proposal, previewed.body.diff, options));
-  return isHarmless ? null : { reason: decision.refusal, path, since, paths: [] };
+  return isHarmless ? null : { reason: 'changed', path, since, paths: [] };
 }
 
 /** Whether the file alone has the effect of the merge, because others have changed only what `apply` keeps anyway. */
