@@ -32,20 +32,26 @@ interface Row extends Partial<Pick<Situation, 'option' | 'asks'>> {
   /** The base, the cluster and the file. */
   readonly sites?: readonly [Sites | null, Sites, Sites];
   readonly other?: readonly [Doubt, Sites | null];
-  readonly isBackup?: boolean;
+  readonly isCommitted?: boolean;
+  readonly wasApplied?: boolean;
 }
 
 const [A, A2, A3, AB, A2B] = [{ a: 1 }, { a: 2 }, { a: 3 }, { a: 1, b: 1 }, { a: 2, b: 1 }];
+
+const BACKUP = { isCommitted: false, wasApplied: false };
 
 it.each<[string, Row, string, Sites?]>([
   ['--overwrite', { option: 'overwrite', sites: [null, AB, A2] }, 'replace'],
   ['a file without a revision', {}, 'replace'],
   ['--merge without a revision', { option: 'merge' }, 'refuse no-base'],
   ['a file that equals the cluster', { sites: [null, AB, AB] }, 'replace'],
-  ['an unedited backup', { sites: [A, AB, A], isBackup: true }, 'restore'],
-  ['an unedited backup with --merge', { option: 'merge', sites: [A, AB, A], isBackup: true }, 'merge', AB],
-  ['an edited backup', { sites: [A, AB, A2], isBackup: true }, 'merge changed', A2B],
-  ['an unedited file of a pipeline', { sites: [A, AB, A] }, 'merge changed', AB],
+  ['an unedited backup', { sites: [A, AB, A], ...BACKUP }, 'restore'],
+  ['an unedited backup with --merge', { option: 'merge', sites: [A, AB, A], ...BACKUP }, 'merge', AB],
+  ['an edited backup', { sites: [A, AB, A2], ...BACKUP }, 'merge changed', A2B],
+  ['an unedited file in Git', { sites: [A, AB, A], wasApplied: false }, 'merge changed', AB],
+  ['a file outside Git that is applied again', { sites: [A, AB, A], isCommitted: false }, 'merge changed', AB],
+  ['such a file after a rollback', { sites: [A2, A, A2], other: ['rollback', A], isCommitted: false }, 'restore'],
+  ['a commit that is repeated after a rollback', { sites: [A2, A, A2], other: ['rollback', A] }, 'refuse rollback'],
   ['a lost base', { option: 'merge', sites: [null, AB, A2] }, 'refuse lost'],
   ['a lost alternative', { option: 'merge', sites: [A, AB, A2], other: ['lineage', null] }, 'refuse lost'],
   ['bases that disagree', { option: 'merge', asks: true, sites: [A, A2, A], other: ['lineage', A2] }, 'refuse lineage'],
@@ -63,14 +69,16 @@ it.each<[string, Row, string, Sites?]>([
   ['changes of others', { sites: [A, AB, A2] }, 'merge changed', A2B],
   ['changes of others with --merge', { option: 'merge', sites: [A, AB, A2] }, 'merge', A2B],
   ['changes of others at the prompt', { asks: true, sites: [A, AB, A2] }, 'merge', A2B],
-])('decides on %s', (_title, { option = null, asks = false, sites, other, isBackup = false }, expected, merged) => {
+])('decides on %s', (_title, { option = null, asks = false, sites, other, ...facts }, expected, merged) => {
   const alternatives = other ? [{ doubt: other[0], base: other[1] && configOf(other[1]) }] : [];
   const versions = sites && {
     base: sites[0] && configOf(sites[0]),
     live: configOf(sites[1]),
     file: configOf(sites[2]),
     alternatives,
-    isBackup,
+    isCommitted: true,
+    wasApplied: true,
+    ...facts,
   };
   const decision = decide({ option, asks, versions: versions ?? null });
   expect([decision.action, 'refusal' in decision ? decision.refusal : null].join(' ').trim()).toBe(expected);
@@ -79,7 +87,14 @@ it.each<[string, Row, string, Sites?]>([
 
 it('reports a conflict if a new route of others would hide a new route of the file', () => {
   const live = { ...configOf(A), listeners: [{ ...WEB, routes: [routeFor('a.test', 'a'), routeFor(null, 'a')] }] };
-  const versions = { base: configOf(A), live, file: configOf(AB), alternatives: [], isBackup: false };
+  const versions = {
+    base: configOf(A),
+    live,
+    file: configOf(AB),
+    alternatives: [],
+    isCommitted: true,
+    wasApplied: true,
+  };
   expect(decide({ option: 'merge', asks: false, versions })).toMatchObject({
     refusal: 'conflict',
     merged: { conflicts: ['listeners.web.routes[2]'] },

@@ -27,8 +27,8 @@ export interface Situation {
     /** Null if it is no longer stored. */
     readonly base: Config | null;
     readonly alternatives: readonly { readonly base: Config | null; readonly doubt: Doubt }[];
-    /** Whether the file is neither committed nor was ever applied. */
-    readonly isBackup: boolean;
+    readonly isCommitted: boolean;
+    readonly wasApplied: boolean;
   } | null;
 }
 
@@ -53,6 +53,8 @@ export type Decision =
  * | the file has all changes of others              | replace                                        |
  * | both sides have changed one value               | merge if the user agrees at the prompt         |
  * | others have changed other values                | merge with `--merge`, or if the user agrees    |
+ *
+ * A backup is a file outside Git that was never applied, or that differs from the cluster only by a rollback.
  */
 export function decide({ option, asks, versions }: Situation): Decision {
   if (option === 'overwrite') return { action: 'replace', isMerged: false };
@@ -60,8 +62,10 @@ export function decide({ option, asks, versions }: Situation): Decision {
     return option === 'merge'
       ? { action: 'refuse', refusal: 'no-base', paths: [] }
       : { action: 'replace', isMerged: false };
-  const { file, live, base, alternatives, isBackup } = versions;
+  const { file, live, base, alternatives, isCommitted, wasApplied } = versions;
   if (isSame(file, live)) return { action: 'replace', isMerged: true };
+  const isRolledBack = alternatives.some((other) => other.doubt === 'rollback' && isSame(other.base, live));
+  const isBackup = !isCommitted && (!wasApplied || isRolledBack);
   if (isBackup && option !== 'merge' && isSame(file, base)) return { action: 'restore' };
   if (base === null) return { action: 'refuse', refusal: 'lost', paths: [] };
   const merged = mergeConfigs(base, live, file);

@@ -31,7 +31,8 @@ export async function possibleBases(
   const first = await (start === undefined ? savedAt(saved) : archive.contentOf(start));
   const base = own === undefined || own === start ? first : await archive.contentOf(own);
   const alternatives: { base: Config | null; doubt: Doubt }[] = [];
-  if (base === null) return { base, alternatives, isBackup: false };
+  const isCommitted = commit !== null;
+  if (base === null) return { base, alternatives, isCommitted, wasApplied: own !== undefined };
   for (const { version, relation } of suspects) {
     const content = await archive.contentOf(version);
     if (relation === 'copy' && content !== null && isIndependent(file, content, base)) continue;
@@ -45,7 +46,7 @@ export async function possibleBases(
     for (const other of await rolledBack(archive, own, base)) alternatives.push({ base: other, doubt: 'rollback' });
   }
   const wasApplied = own !== undefined || alternatives.some((alternative) => isSame(alternative.base, file));
-  return { base, alternatives, isBackup: commit === null && !wasApplied };
+  return { base, alternatives, isCommitted, wasApplied };
 }
 
 /**
