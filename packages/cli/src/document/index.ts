@@ -2,7 +2,7 @@
 import type { Command } from 'commander';
 
 export type { Decision } from './apply-rule.ts';
-export type { Comparison, ConcurrentChanges } from './concurrent-changes.ts';
+export type { Comparison } from './concurrent-changes.ts';
 export type { ConfigFiles, ConfigSource, Merge } from './config-source.ts';
 export * from './document-file.ts';
 export * from './file-base.ts';

@@ -31,8 +31,7 @@ export interface FileFacts {
 /** `copy` is another file with the same comment, unless the content suggests that it was moved or its commit rewritten. */
 export type Relation = 'own' | 'unknown' | 'copy' | 'other';
 
-export const equalsSaved = ({ isEqual, result }: Version, saved: Origin): boolean =>
-  isEqual && isSameOrigin(result, saved);
+const equalsSaved = ({ isEqual, result }: Version, saved: Origin): boolean => isEqual && isSameOrigin(result, saved);
 
 /** Whether the version had this comment, or got it when it was applied. */
 export const hasComment = (version: Version, saved: Origin): boolean =>
