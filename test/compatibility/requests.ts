@@ -16,6 +16,7 @@ const BACKEND = '/v1/pools/{api}/backends/{b1}';
 const drain = (ms: number): ApiRequestOptions => ({ body: { deadlineMs: ms, propagationMs: ms, reason: 'recorded' } });
 const LISTENER = { port: 8083, protocol: 'tcp', routes: [{ pool: 'api' }] };
 const NEW_BACKEND = { address: '127.0.0.1:9' };
+const APP = { app: 'shop', hosts: ['shop.test'], backends: ['127.0.0.1:9'], httpPort: 8080 };
 const INPUT_FILE = { saved: { revision: 1, at: 1 }, commit: 'abcdef0', path: 'cluster.yaml' };
 const INPUT = { listeners: [{ name: 'last', ...LISTENER }], pools: [{ name: 'api' }] };
 const WITH_WEBHOOK = {
@@ -162,4 +163,12 @@ export const REQUESTS: readonly RecordedRequest[] = [
   ['POST', '/v1/notifications/test', 200, { body: {} }],
   ['POST', '/v1/config/inputs?wait=commit', 200, { body: { file: INPUT_FILE, document: INPUT } }],
   ['GET', '/v1/config/inputs', 200],
+  ['PUT', '/v1/apps/{shop}?force=true&wait=commit', 200, { body: APP }],
+  ['POST', '/v1/apps?dryRun=true', 200, { body: { apps: [{ ...APP, backends: ['127.0.0.1:10'] }] } }],
+  ['PUT', '/v1/apps/{shop}/maintenance?wait=commit', 200, { body: { retryAfterMs: 60_000 } }],
+  ['DELETE', '/v1/apps/{shop}/maintenance?wait=commit', 200],
+  ['GET', '/v1/apps', 200],
+  ['GET', '/v1/apps/{shop}', 200],
+  ['DELETE', '/v1/apps/{shop}?wait=commit', 200],
+  ['POST', '/v1/apps/{shop}/rollback?dryRun=true', 200, { body: {} }],
 ];

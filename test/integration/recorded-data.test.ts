@@ -45,6 +45,7 @@ const UNRECORDED_TABLES = [
   ...['absentMembers', 'allocations', 'cookiePools', 'listenerFailures', 'machines', 'rejections', 'siteAddresses'],
   'tokenOffsets',
   // No release has these yet.
+  ...['appClaims', 'apps'],
   ...['blockAudit', 'blocks'],
   'standings',
   ...['outbox', 'problems', 'webhooks'],

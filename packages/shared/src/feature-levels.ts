@@ -231,6 +231,7 @@ export const FEATURE_LEVELS = [
       deployedAbsentees: 'A state that a deployment has set on a backend from DNS ends with its marker.',
       notifications: 'The cluster records the problems that have lasted, and sends messages about them.',
       blocks: 'Addresses and networks can be blocked for a time, outside the configuration.',
+      apps: 'A site can be applied as an app, which owns its routes, pools and certificates.',
       checkHeaders: 'A health check can send headers.',
       failureKinds: 'Failed checks have a kind, and a backend that is only busy keeps its connections.',
       adaptivePools: 'Pools can be adaptive, and a backend that serves requests stays up although its checks time out.',

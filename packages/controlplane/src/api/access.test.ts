@@ -27,6 +27,7 @@ const OPERATORS = new Set([
   'put /v1/leases/{name}',
   'delete /v1/leases/{name}',
   ...['get /v1/blocks', 'post /v1/blocks', 'post /v1/blocks/lift', 'get /v1/blocks/applied'],
+  ...['put /v1/apps/{name}/maintenance', 'delete /v1/apps/{name}/maintenance'],
   // A hold is a lease, which an operator can also take and release directly.
   'post /v1/upgrade/hold',
   'post /v1/upgrade/finish',

@@ -169,7 +169,7 @@ export type ListenerRows = ReadonlyMap<string, StoredListener>;
 
 /** Returns false for command types that never affect listeners, which include the most frequent ones. */
 function touchesListeners(draft: Draft): boolean {
-  return draft.type.startsWith('config.') || draft.type.startsWith('resource.');
+  return draft.type.startsWith('config.') || draft.type.startsWith('resource.') || 'delta' in draft;
 }
 
 /** Returns the current listeners, or null if the change cannot affect them. */

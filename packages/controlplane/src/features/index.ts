@@ -1,6 +1,7 @@
 /** The runtime parts of all features. Features with replicated state are also listed in `state.ts`. */
 import type { Feature } from '../node/feature.ts';
 import { acme } from './acme/index.ts';
+import { apps } from './apps/index.ts';
 import { backendUsage } from './backend-usage/index.ts';
 import { blocks } from './blocks/index.ts';
 import { busiest } from './busiest/index.ts';
@@ -76,4 +77,5 @@ export const FEATURES: readonly Feature[] = [
   memory,
   problems,
   notifications,
+  apps,
 ];

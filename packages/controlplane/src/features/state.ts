@@ -1,5 +1,6 @@
 /** The pure parts of all features. They have their own list because the simulator must not load the runtime parts. */
 import { acmeState } from './acme/state/index.ts';
+import { appsState } from './apps/state/index.ts';
 import { blocksState } from './blocks/state/index.ts';
 import { commitsState } from './commits/state/index.ts';
 import { configurationState } from './configuration/state/index.ts';
@@ -38,4 +39,5 @@ export const STATE_FEATURES = [
   sitesState,
   notificationsState,
   blocksState,
+  appsState,
 ] as const;

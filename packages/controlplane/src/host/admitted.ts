@@ -10,13 +10,13 @@ const CARRY_CONFIGURATION: ReadonlySet<string> = new Set([
   'resource.patch',
 ]);
 
-/** Only for `admit` and for the store of providers, which both apply `content-checks.ts`. */
+/** Only for `admit`, apps and the store of providers, which all apply `content-checks.ts`. */
 export function markAdmitted<T extends object>(draft: T): T {
   return { ...draft, [ADMITTED]: true };
 }
 
 export function refuseUnadmitted(draft: { readonly type: string; readonly put?: readonly unknown[] }): void {
   const isProvided = draft.type === 'provider.update' && draft.put?.length !== 0;
-  if ((isProvided || CARRY_CONFIGURATION.has(draft.type)) && !(ADMITTED in draft))
+  if ((isProvided || 'delta' in draft || CARRY_CONFIGURATION.has(draft.type)) && !(ADMITTED in draft))
     throw new FlotillaError('INTERNAL', `${draft.type} was proposed without admission`);
 }

@@ -34,6 +34,7 @@ const IS_ESSENTIAL: Readonly<Record<Family<CommandType>, boolean>> = {
   backend: false,
   commit: false,
   config: false,
+  app: false,
   pins: false,
   resource: false,
   rotation: false,

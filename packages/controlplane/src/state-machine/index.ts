@@ -14,5 +14,6 @@ export { checkState } from './check-state.ts';
 export { decodeCommand, encodeCommand } from './codec.ts';
 export { differences } from './inspect.ts';
 export { ClusterStateMachine } from './machine.ts';
+export { hasOutcome } from './outcomes.ts';
 export { commandLevel, redactCommand } from './registry.ts';
 export { captureState, readSnapshotHeader } from './snapshot.ts';

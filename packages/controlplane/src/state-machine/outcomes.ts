@@ -7,11 +7,15 @@ import { type Context, refuse } from '../state/context.ts';
 import { hashHex } from '../state/hash.ts';
 import { OUTCOME_TTL_MS, OUTCOMES_MAX_BYTES, OUTCOMES_MAX_COUNT } from '../state/limits.ts';
 import type { CommandResult } from '../state/result.ts';
+import type { ReadonlyState } from '../state/state.ts';
 
 /** Scopes keys by author, so that a client cannot read another client's result by guessing its key. */
 function outcomeKey(author: string, key: string): string {
   return `${author.length}:${author}:${key}`;
 }
+
+export const hasOutcome = ({ outcomes }: ReadonlyState, author: string, key: string): boolean =>
+  outcomes.has(outcomeKey(author, key));
 
 /** Hashes the command, ignoring its author, source and idempotency key. */
 function fingerprint(command: Command): string {

@@ -45,7 +45,10 @@ const AppDetailSchema = object({
   ...summaryFields,
   app: map(Type.Unknown(), 'The app as it was applied, without short forms. Private keys are `(kept)`.'),
   edits: array(ChangeSchema, '`before` is the applied value, and `after` the current one.'),
-  versions: array(object(versionFields), 'The versions that a rollback can restore, and the current one. Newest first.'),
+  versions: array(
+    object(versionFields),
+    'The versions that a rollback can restore, and the current one. Newest first.',
+  ),
   version: string('For `ifVersion`.'),
 });
 
@@ -58,7 +61,9 @@ const AppOutcomeSchema = object({
     'The edits that applying the file alone undoes, so a write needs `edits`. `before` is the applied value, and `after` the current one.',
   ),
   conflicts: strings('The paths that both an edit and the file have changed. If there are any, `edits=merge` fails.'),
-  takesOver: strings('The hosts whose routes belong to no app and get replaced, so a write needs `takeOver`.'),
+  takesOver: strings(
+    'What belongs to no app and gets replaced, so a write needs `takeOver`: hosts, or items such as `pool api`.',
+  ),
   deferredRedirects: strings(
     'The hosts that HTTP keeps serving until their certificate is issued. Repeating the request then adds the redirect.',
   ),

@@ -26,7 +26,7 @@ const LIMIT_TYPES = new Set(['rate-limit', 'concurrency-limit']);
 
 export function expandApp(app: App, placement: Placement, options: ExpandOptions = {}): Resources {
   const main = mainPoolOf(app, options.poolName ?? app.app);
-  const rules = rulesOf(app, main, options);
+  const rules = rulesOf(app, options);
   const sites = placement.hosts.map((place) => ({ ...place, routes: routesFor(place.host, rules) }));
   const listeners = new Map<string, Listener>();
   const add = (ref: ListenerRef, routes: readonly Route[], certificates: readonly string[] = []): void => {
@@ -54,7 +54,8 @@ export function expandApp(app: App, placement: Placement, options: ExpandOptions
  * Returns the app's routes with their names, actions and filters, and a last one for all remaining requests. That one keeps
  * requests from falling through to the route of another site.
  */
-function rulesOf(app: App, main: Pool | null, { keepsNames = false }: ExpandOptions): Route[] {
+export function rulesOf(app: App, { poolName = app.app, keepsNames = false }: ExpandOptions = {}): Route[] {
+  const main = mainPoolOf(app, poolName);
   const { routes: given = [], filters: common = [] } = app;
   const hasLast = given.some((route) => hostOf(route) === '*' && !isConditional(route));
   const routes = hasLast ? given : [...given, main === null ? { respond: { status: 404 } } : {}];
@@ -66,11 +67,13 @@ function rulesOf(app: App, main: Pool | null, { keepsNames = false }: ExpandOpti
     ...(LIMIT_TYPES.has(filter.type) && !keepsNames && { name: limitName(app.app, filter.name ?? position) }),
   });
   return routes.map((route, at): Route => {
+    const pool = actionsOf({ ...route }).length === 0 ? main?.name : route.pool;
+    const pools = [pool, ...(route.split ?? []).map((share) => share.pool)].map((name) => name && poolFor(name));
+    const applies = ({ forPool }: Filter): boolean => forPool === undefined || pools.includes(forPool);
     const filters = [
-      ...common.map((filter, index) => own(filter, `${index}`)),
+      ...common.map((filter, index) => own(filter, `${index}`)).filter(applies),
       ...(route.filters ?? []).map((filter, index) => own(filter, `${at}-${index}`)),
     ];
-    const pool = actionsOf({ ...route }).length === 0 ? main?.name : route.pool;
     return {
       ...route,
       ...(!keepsNames && { name: routeName(app.app, route, at) }),
@@ -80,6 +83,10 @@ function rulesOf(app: App, main: Pool | null, { keepsNames = false }: ExpandOpti
     };
   });
 }
+
+/** Whether the backend's ID is the one that it gets if a file gives only its address. */
+export const hasDerivedId = ({ id, address }: { readonly id: string; readonly address: string }): boolean =>
+  id === backendId(address);
 
 /** The prefix keeps the metrics of two apps apart. */
 function routeName(app: string, route: Route, at: number): string {

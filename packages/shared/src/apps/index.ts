@@ -6,6 +6,7 @@ export * from './certificates.ts';
 export * from './describe.ts';
 export * from './document.ts';
 export * from './expand.ts';
+export * from './host-routes.ts';
 export * from './hosts.ts';
 export * from './placement.ts';
 export * from './resources.ts';

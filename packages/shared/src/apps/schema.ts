@@ -37,6 +37,7 @@ export const AppSchema = closed(
       maxItems: HOSTS_MAX_COUNT,
       description: 'The names under which clients reach the app. No other app can have one of them.',
     }),
+    renamedFrom: orNull(id('The previous name of the app. If that app exists and this one does not, it is renamed.')),
     ...POOL_FIELDS,
     filters: withDefault(filterList('Filters for all requests of the app. They run before those of its routes.'), []),
     routes: list(
@@ -77,6 +78,7 @@ export const AppSchema = closed(
 export interface App extends Omit<Pool, 'name'> {
   readonly app: string;
   readonly hosts: readonly string[];
+  readonly renamedFrom?: string | null;
   readonly filters?: readonly Filter[];
   readonly routes?: readonly Route[];
   readonly pools?: readonly Pool[];
@@ -135,6 +137,9 @@ function* contradictions(app: App): Generator<ErrorDetail> {
     for (const path of Object.keys(app).filter((field) => field in POOL_FIELDS))
       yield { path, message: 'applies to the pool of `backends`, which this app lacks; move it into `pools`' };
   }
+  if (mainPoolOf(app, app.app) !== null)
+    for (const [at, { name }] of (app.pools ?? []).entries())
+      if (name === app.app) yield { path: `pools[${at}].name`, message: 'is the name of the pool of `backends`' };
   if (app.certificate && app.acme) yield { path: 'acme', message: 'cannot be combined with certificate' };
   if (app.plainHttp === true) {
     for (const path of ['certificate', 'acme', 'httpsPort'] as const)

@@ -15,6 +15,7 @@ const matches = (pattern: string) => (endpoint: string) => new RegExp(`^(${patte
 const changesConfig = matches(`(PUT|PATCH|DELETE) /v1/${RESOURCES}/.*|(PUT|POST) /v1/config(/rollback|/inputs)?`);
 const readsConfig = matches(`GET /v1/(?!.*/(?:usage|outcomes))(${RESOURCES}(/.*)?|config|config/history/:revision)`);
 const changesDrain = matches('(PUT|DELETE) /v1/members/:id/drain');
+const changesApps = matches('(PUT|POST|DELETE) /v1/apps(/.*)?');
 const changesGuard = matches('POST /v1/(guards/.*|shifts)');
 
 const POLLED: readonly Endpoint[] = [
@@ -44,7 +45,8 @@ export const REQUEST_HEADERS: readonly Header[] = [
     name: 'Idempotency-Key',
     description: 'A unique text. A repeated request with the same key gets the first result and changes nothing.',
     schema: { type: 'string', pattern: '^[!-~]+$', maxLength: IDEMPOTENCY_KEY_MAX_BYTES },
-    appliesTo: (endpoint) => changesConfig(endpoint) || changesDrain(endpoint) || changesGuard(endpoint),
+    appliesTo: (endpoint) =>
+      [changesConfig, changesApps, changesDrain, changesGuard].some((applies) => applies(endpoint)),
   },
   { name: 'Last-Event-ID', description: 'Continue after the event with this ID.', appliesTo: matches('GET /v1/watch') },
 ];
@@ -56,6 +58,7 @@ export const RESPONSE_HEADERS: readonly Header[] = [
     appliesTo: (endpoint) =>
       readsConfig(endpoint) ||
       changesConfig(endpoint) ||
+      changesApps(endpoint) ||
       changesDrain(endpoint) ||
       endpoint === 'DELETE /v1/sessions/:pool/:key',
   },

@@ -13,11 +13,13 @@ import { toYaml } from '../../api/yaml.ts';
 import type { ClusterHost, Draft } from '../../host/cluster-host.ts';
 import { clusterLevel, type HistoryRow } from '../../state-machine/index.ts';
 import { canonicalConfig } from './canonical.ts';
+import { withLocatedDetails } from './examine.ts';
 import { withGuardParameters } from './guard-query.ts';
 import { inputRoutes, storedInput } from './input-routes.ts';
 import { disputedValues, intentOf, intentSince, withoutDoubt } from './intent.ts';
+import { KEEP_PARAMETERS, type KeepApps, type KeptApps, keptValuesIn } from './keep.ts';
 import { packInput } from './packed-input.ts';
-import type { ConfigRollback, Kept } from './state/commands.ts';
+import type { ConfigRollback } from './state/commands.ts';
 import { readConfigAt } from './state/history.ts';
 import { InputFileSchema } from './state/inputs.ts';
 import { keepCurrent } from './state/keep-current.ts';
@@ -44,19 +46,7 @@ const GetQuery = closed({
 });
 const ReplaceQuery = closed({
   ...ConfigQuery.properties,
-  keep: Type.Optional(
-    Type.String({
-      pattern: '^(certificates|states)(,(certificates|states))?$',
-      description:
-        'Current values to keep unless the document explicitly changes them: renewed `certificates` (including rotated secrets), and `states` of backends. A dry run lists them in `kept`.',
-    }),
-  ),
-  base: Type.Optional(
-    Type.Integer({
-      minimum: 0,
-      description: 'For `keep`: the revision that the document is based on. Only differences from it count as changes.',
-    }),
-  ),
+  ...KEEP_PARAMETERS,
   keepDoubtful: Type.Optional(
     Type.Boolean({ description: 'If false, `keep` omits what a dry run lists as `doubtful`.' }),
   ),
@@ -70,7 +60,11 @@ const InputBody = closed({
 const HistoryQuery = closed(JOURNAL_PARAMETERS);
 const tags = ['configuration'];
 
-export function configRoutes(app: FastifyInstance, context: ConfigContext): void {
+interface DocumentContext extends ConfigContext {
+  readonly loadAppKeeper: () => Promise<KeepApps | undefined>;
+}
+
+export function configRoutes(app: FastifyInstance, context: DocumentContext): void {
   addRoute(
     app,
     'GET /v1/config',
@@ -219,7 +213,7 @@ interface Replacement {
 }
 
 async function replace(
-  context: ConfigContext,
+  context: DocumentContext,
   request: FastifyRequest,
   reply: FastifyReply,
   body: Replacement,
@@ -231,14 +225,22 @@ async function replace(
   const { keep, base, input: parent } = request.query as { keep?: string; base?: number; input?: number };
   const host = context.host();
   const { keyring } = context.sealing;
+  const keepApps = keep?.includes('apps') === true ? await context.loadAppKeeper() : undefined;
   // Both compare the document with the stored configuration, which must therefore be current.
   if (keep !== undefined || hasLargeBody(request)) await host.read('linearizable');
   const { state } = host;
-  const send = async (document: unknown, isEqual: boolean): Promise<WriteResult> => {
+  const send = async (document: unknown, isEqual: boolean, apps?: KeptApps): Promise<WriteResult> => {
     const { file } = body;
     const content = file && packInput(own, keyring);
     const input = file && content && { file, ...(parent !== undefined && { parent }), isEqual, ...content };
-    const written = await write(context, request, reply, { type: 'config.replace', document, ...(input && { input }) });
+    const draft = {
+      type: 'config.replace',
+      document,
+      ...(input && { input }),
+      ...(apps && { ifApps: apps.ifApps }),
+    } as const;
+    const writing = write(context, request, reply, draft);
+    const written = await (apps === undefined ? writing : withLocatedDetails(apps.locate, writing));
     if (content !== null || typeof written !== 'string') return written;
     const { warnings = [], ...rest } = JSON.parse(written) as { warnings?: unknown[] };
     return JSON.stringify({ ...rest, warnings: [...warnings, NOT_STORED] });
@@ -247,14 +249,16 @@ async function replace(
   const intent =
     parent === undefined ? intentOf(state, base, keyring) : intentSince(state, storedInput(state, parent), keyring);
   const { keepDoubtful = true, dryRun } = request.query as { keepDoubtful?: boolean; dryRun?: boolean };
-  const keeping = { keep: keep.split(',') as Kept[], intent };
-  const { document, kept } = keepCurrent(
+  const keeping = { keep: keptValuesIn(keep), intent };
+  const current = keepCurrent(
     state,
     given,
     keepDoubtful ? keeping : { ...keeping, intent: withoutDoubt(state, intent, keyring) },
   );
   const disputes = dryRun === true && disputedValues(state, given, keeping, keyring);
-  const result = await send(document, given === own && kept.length === 0);
+  const apps = clusterLevel(state) >= LEVEL_OF.apps ? keepApps?.(state, current.document) : undefined;
+  const kept = [...current.kept, ...(apps?.kept ?? [])];
+  const result = await send((apps ?? current).document, given === own && kept.length === 0, apps);
   return typeof result === 'string' ? result : { ...result, kept, ...disputes };
 }
 

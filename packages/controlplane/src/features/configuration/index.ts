@@ -1,21 +1,33 @@
 /** The configuration: listeners, pools, backends, certificates and secrets, with their history. */
-import type { Feature } from '../../node/feature.ts';
+import type { Feature, NodeServices } from '../../node/feature.ts';
 import { BackendDrains } from './backend-drains.ts';
 import { Bootstrap } from './bootstrap.ts';
 import { configRoutes } from './document-routes.ts';
 import { resourceRoutes } from './resource-routes.ts';
 import type { ConfigContext } from './submit.ts';
 
+export { ALL_KEPT, canonicalConfig, KEPT_PLACEHOLDER } from './canonical.ts';
+export type { DocumentCheck } from './check-document.ts';
 export { findContentErrors } from './content-checks.ts';
+export { examineDelta, examineDocument, type Examined } from './examine.ts';
 export { guardOf, type GuardParameters, withGuardParameters } from './guard-query.ts';
-export { needGuardLevel, needLevel } from './submit.ts';
+export { KEEP_PARAMETERS, keepCurrentValues, type KeptApps } from './keep.ts';
+export { type ConfigContext, needGuardLevel, needLevel } from './submit.ts';
+
+export function configContext({ api, features }: Pick<NodeServices, 'api' | 'features'>): ConfigContext {
+  const checkChange: ConfigContext['checkChange'] = async (request, draft) =>
+    (await Promise.all(features().flatMap((feature) => feature.checkChange?.(request, draft) ?? []))).flat();
+  return { ...api, checkChange };
+}
 
 export const configuration: Feature = ({ api, settings, log, features }) => ({
   routes(app) {
-    const checkChange: ConfigContext['checkChange'] = async (request, draft) =>
-      (await Promise.all(features().flatMap((feature) => feature.checkChange?.(request, draft) ?? []))).flat();
-    const context = { ...api, checkChange };
-    configRoutes(app, context);
+    const context = configContext({ api, features });
+    const loadAppKeeper = async () =>
+      features()
+        .find((feature) => feature.loadAppKeeper)
+        ?.loadAppKeeper?.();
+    configRoutes(app, { ...context, loadAppKeeper });
     resourceRoutes(app, context);
   },
   attach({ host }) {

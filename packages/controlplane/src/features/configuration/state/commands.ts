@@ -43,6 +43,8 @@ export interface ConfigReplace extends Envelope, Guardable {
   /** See `partial-document.ts`. */
   readonly isPartial?: boolean;
   readonly input?: Input;
+  /** Set if the resources of apps were copied into the document: fails unless `digestOfApps` still gives this. */
+  readonly ifApps?: string;
 }
 
 /**

@@ -15,7 +15,7 @@ import { commitPlan, emptyPlan, isEmptyPlan, planDocument } from './config-plan.
 import { recordInput } from './inputs.ts';
 import { keptValues } from './kinds.ts';
 import { type Unchanged, validatePartial } from './partial-document.ts';
-import type { ConfigCommand, Planned } from './plan-result.ts';
+import type { ConfigCommand, Planned, Refused } from './plan-result.ts';
 import { planResource } from './resource-commands.ts';
 import { versionMismatch } from './resource-version.ts';
 import { readRollback } from './rollback.ts';
@@ -26,18 +26,31 @@ import { planSummary } from './summary.ts';
  * feature level.
  */
 export function planConfigCommand(state: ReadonlyState, command: ConfigCommand, level = clusterLevel(state)): Planned {
-  const { revision } = state.meta;
-  if (command.ifMatch !== undefined && command.ifMatch !== revision) {
-    const details = [{ path: 'revision', message: String(revision) }];
-    const message = `the configuration is at revision ${revision}, not ${command.ifMatch}`;
-    return { ok: false, code: 'REVISION_MISMATCH', message, details };
-  }
+  const outdated = revisionMismatchOf(state, command.ifMatch) ?? appsMismatchOf(state, command);
+  if (outdated !== null) return outdated;
   const mismatch = 'ifVersion' in command ? versionMismatch(state, command) : null;
   if (mismatch !== null) return mismatch;
   if (command.type === 'backend.set') return planBackendSet(state, command);
   const owned = 'kind' in command ? callHooks(state, 'ownershipError', state, command).find(Boolean) : null;
   if (owned) return { ok: false, code: 'CONFLICT', message: owned, details: [] };
-  const planned = planChange(state, command, level);
+  return withoutConflicts(state, planChange(state, command, level));
+}
+
+export function revisionMismatchOf({ meta: { revision } }: ReadonlyState, ifMatch: number | undefined): Refused | null {
+  if (ifMatch === undefined || ifMatch === revision) return null;
+  const details = [{ path: 'revision', message: String(revision) }];
+  const message = `the configuration is at revision ${revision}, not ${ifMatch}`;
+  return { ok: false, code: 'REVISION_MISMATCH', message, details };
+}
+
+function appsMismatchOf(state: ReadonlyState, command: ConfigCommand): Refused | null {
+  const ifApps = command.type === 'config.replace' ? command.ifApps : undefined;
+  if (ifApps === undefined || callHooks(state, 'digestOfApps', state).includes(ifApps)) return null;
+  return { ok: false, code: 'CONFLICT', message: 'an app changed at the same time; repeat the request', details: [] };
+}
+
+/** Refuses a plan that would take something from a provider. */
+export function withoutConflicts(state: ReadonlyState, planned: Planned): Planned {
   const details = planned.ok ? callHooks(state, 'planConflicts', state, planned.plan).flat() : [];
   if (details.length === 0) return planned;
   return { ok: false, code: 'CONFLICT', message: 'the change conflicts with resources of a provider', details };
@@ -74,6 +87,7 @@ export function applyConfigCommand(context: Context, command: ConfigCommand): Co
   if (changed || (command.ifMatch !== undefined && input === undefined)) {
     commitPlan(context, planned.plan, planned.target, changed ? planned.summary : 'no change');
   }
+  if (command.type === 'config.rollback') callHooks(context.state, 'afterRollback', context, command.revision);
   if (input !== undefined) recordInput(context, input);
   return ok(context, changed, created);
 }
@@ -86,11 +100,11 @@ function mayTakeLong(command: ConfigCommand): boolean {
 function planReplace(state: ReadonlyState, command: ConfigReplace, level: number): Planned {
   if (command.isPartial === true) {
     const whole = validatePartial(state, command.document, level);
-    if (!whole.ok) return invalid(whole.errors);
+    if (!whole.ok) return invalidConfig(whole.errors);
     return planTarget(state, keepSettings(state, whole.config), whole.warnings, whole.unchanged);
   }
   const validated = validateConfig(command.document, keptValues(state), level);
-  if (!validated.ok) return invalid(validated.errors);
+  if (!validated.ok) return invalidConfig(validated.errors);
   return planTarget(state, keepSettings(state, validated.config), validated.warnings);
 }
 
@@ -105,7 +119,7 @@ function planRollback(state: ReadonlyState, command: ConfigRollback, level: numb
     return { ok: false, code: 'NOT_FOUND', message, details: [] };
   }
   const validated = validateRelations(document, level);
-  if (!validated.ok) return invalid(validated.errors);
+  if (!validated.ok) return invalidConfig(validated.errors);
   const planned = planTarget(state, document, validated.warnings);
   return { ...planned, summary: `back to revision ${command.revision}: ${planned.summary}` };
 }
@@ -115,7 +129,7 @@ function planTarget(state: ReadonlyState, config: Config, warnings: readonly Err
   return { ok: true, plan, target: 'config', summary: planSummary(state, plan), warnings } as const;
 }
 
-function invalid(errors: readonly ErrorDetail[]): Planned {
+export function invalidConfig(errors: readonly ErrorDetail[]): Refused {
   const message = `the configuration has ${errors.length} fault${errors.length === 1 ? '' : 's'}`;
   return { ok: false, code: 'INVALID_CONFIG', message, details: errors };
 }

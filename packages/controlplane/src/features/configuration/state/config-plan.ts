@@ -69,18 +69,27 @@ export function planItem<L extends ListName>(
   { name, item }: { readonly name: string; readonly item: Config[L][number] | null },
 ): ConfigPlan {
   const plan = emptyPlan();
-  const present = rowsOf(state, list).get(name);
-  const row = item === null ? null : KINDS[list].row(item);
-  if (!same(present, row)) (plan[list] as Record<string, unknown>)[name] = row;
+  planRowsOfItem(state, list, { name, item }, plan);
   const order = state.order.get(list) ?? [];
   if (item === null) plan.order[list] = order.filter((other) => other !== name);
-  else if (present === undefined) plan.order[list] = [...order, name];
-  if (list !== 'pools') return plan;
+  else if (rowsOf(state, list).get(name) === undefined) plan.order[list] = [...order, name];
+  return plan;
+}
+
+/** Adds the rows of one item and its backends to `plan`, but not its position in the list. */
+export function planRowsOfItem<L extends ListName>(
+  state: ReadonlyState,
+  list: L,
+  { name, item }: { readonly name: string; readonly item: Config[L][number] | null },
+  plan: ConfigPlan,
+): void {
+  const row = item === null ? null : KINDS[list].row(item);
+  if (!same(rowsOf(state, list).get(name), row)) (plan[list] as Record<string, unknown>)[name] = row;
+  if (list !== 'pools') return;
   const backends = (item as PoolConfig | null)?.backends ?? [];
   const rows = new Map(backends.map((backend) => [backendKey(name, backend.id), backendConfigRow(backend)]));
   const before = (state.pools.get(name)?.backends ?? []).map((id) => backendKey(name, id));
   compare({ keys: () => before, get: (key) => state.backends.get(key)?.config }, rows, plan.backends);
-  return plan;
 }
 
 function planList<L extends ListName>(

@@ -4,7 +4,7 @@ import type { DiscoverConfig } from '@flotilla/shared/schema';
 import type { Context } from '../../../state/context.ts';
 import type { PoolRow, UndoRow } from '../../../state/rows.ts';
 import type { ReadonlyState, State } from '../../../state/state.ts';
-import type { ConfigCommand, ConfigPlan, PlannedOk, ResourceCommand } from './plan-result.ts';
+import type { Change, ConfigPlan, PlannedOk, ResourceCommand } from './plan-result.ts';
 import type { ServedCertificate } from './tables.ts';
 
 export interface BackendChange {
@@ -22,9 +22,15 @@ export interface ConfigurationHooks {
   /** Returns what a valid plan would take from provided resources. The plan is rejected if there is anything. */
   readonly planConflicts?: (state: ReadonlyState, plan: ConfigPlan) => ErrorDetail[];
   /** Called right before the change of a command is committed. Returns why it must be rejected after all, or null. */
-  readonly beforeChange?: (context: Context, planned: PlannedOk, command: ConfigCommand) => string | null;
+  readonly beforeChange?: (context: Context, planned: PlannedOk, command: Change) => string | null;
   /** Called after the rows of a plan have been written, unless it changes only weights and states. */
   readonly afterPlan?: (context: Context, plan: ConfigPlan, undo: UndoRow) => void;
+  /** Called after a rollback to `revision`. */
+  readonly afterRollback?: (context: Context, revision: number) => void;
+  /** Called right before a guard commits the plan that undoes these revisions. */
+  readonly beforeGuardUndo?: (context: Context, revisions: readonly number[]) => void;
+  /** Returns a text that changes whenever an app does. */
+  readonly digestOfApps?: (state: ReadonlyState) => string;
   /** Called before the row of a pool is written, or removed if `next` is null. */
   readonly beforePoolChanges?: (context: Context, name: string, next: PoolRow | null) => void;
   /** Called after a plan has written or removed a pool and its backends. */

@@ -39,32 +39,38 @@ export {
 } from './addresses.ts';
 export { removeBackend, writeBackend } from './backend-rows.ts';
 export { changedNames } from './changed-names.ts';
-export { planConfigCommand } from './config-commands.ts';
-export { commitPlan, isEmptyPlan, undoOf } from './config-plan.ts';
+export { planConfigCommand, revisionMismatchOf } from './config-commands.ts';
+export { commitPlan, isEmptyPlan, planDocument, undoOf } from './config-plan.ts';
+export { type Delta, DeltaSchema, EMPTY_DELTA, planDelta, planDeltaRows } from './delta.ts';
+export { diffConfig } from './diff.ts';
 export { backendIds, discoveredId, isDiscovered, markPool, readDiscover } from './found-backends.ts';
 export { readDocument, readPlannedParts } from './history.ts';
 export type * from './hooks.ts';
 export { undoInputs } from './inputs.ts';
 export { certificateNames, EMPTY_DOCUMENT, withoutReferences } from './item-relations.ts';
-export { KINDS, ownerOf } from './kinds.ts';
+export { keptValues, KINDS, ownerOf, rowsOf } from './kinds.ts';
 export { compiledRoute, mergeRoutes, readProvidedRoutes } from './merged-routes.ts';
-export type { ConfigCommand, ConfigPlan, Planned, PlannedOk, ResourceCommand } from './plan-result.ts';
+export type { Change, ConfigCommand, ConfigPlan, Planned, PlannedOk, ResourceCommand } from './plan-result.ts';
+export { stateAfter } from './planned-state.ts';
 export { bgpPropagationMs, dnsPropagationMs, propagationMs } from './propagation.ts';
 export {
   configItemsCount,
   readBackend,
   readConfig,
   readHistory,
+  readItem,
+  readList,
   readServedItem,
   readServedList,
   readSettings,
   redactConfig,
+  redactItem,
   servedCertificate,
   servedNames,
   steeringOf,
 } from './reads.ts';
 export { readRollback } from './rollback.ts';
-export { redactHistory } from './secrecy.ts';
+export { redactDocument, redactHistory } from './secrecy.ts';
 export { backendConfigRow, completeBackend, completePool } from './stored.ts';
 export type {
   AllocationsRow,
@@ -73,6 +79,7 @@ export type {
   Owner,
   ProvidedRouteRow,
   ServedCertificate,
+  StoredRoute,
 } from './tables.ts';
 
 const anything = Type.Unknown();
@@ -133,8 +140,10 @@ export const configurationState: StateFeature<ConfigurationFeatureCommand, Confi
         guard,
         isPartial: since(5, Type.Optional(Type.Boolean())),
         input: since(LEVEL_OF.storedInputs, Type.Optional(InputSchema)),
+        ifApps: since(LEVEL_OF.apps, Type.Optional(Type.String({ maxLength: 64 }))),
       }),
       apply: applyConfigCommand,
+      asRequested: ({ ifApps: _ifApps, ...command }) => command,
       redact: ({ input: _input, ...command }) => ({ ...command, document: redactDocument(command.document) }),
     },
     'config.rollback': {

@@ -1,5 +1,6 @@
 /** Types for configuration commands and the result of planning them. */
 import type { ErrorCode, ErrorDetail, ListName, StoredBackend, StoredSettings, StoredSteering } from '@flotilla/shared';
+import type { GuardSettings } from '@flotilla/shared/schema';
 import type { ListRows } from '../../../state/rows.ts';
 import type {
   BackendSet,
@@ -30,11 +31,14 @@ export interface PlannedOk {
   readonly created?: boolean;
 }
 
-export type Planned =
-  | PlannedOk
-  | {
-      readonly ok: false;
-      readonly code: ErrorCode;
-      readonly message: string;
-      readonly details: readonly ErrorDetail[];
-    };
+export interface Refused {
+  readonly ok: false;
+  readonly code: ErrorCode;
+  readonly message: string;
+  readonly details: readonly ErrorDetail[];
+}
+
+export type Planned = PlannedOk | Refused;
+
+/** A command of the configuration, or that of another feature which commits a delta. */
+export type Change = ConfigCommand | { readonly type: 'delta'; readonly guard: GuardSettings | undefined };

@@ -6,7 +6,7 @@ import type { Config } from '@flotilla/shared';
 import type { GuardSettings } from '@flotilla/shared/schema';
 import type { Context } from '../../../state/context.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
-import { type ConfigCommand, isEmptyPlan, type PlannedOk } from '../../configuration/state/index.ts';
+import { type Change as Command, isEmptyPlan, type PlannedOk } from '../../configuration/state/index.ts';
 import { type Edit, overlapWith, revertEdits } from './edits.ts';
 import { activeGuards, startGuard, storeEnded } from './lifecycle.ts';
 import { documentWith, isReverted, ownedEdits, remainingAfter, tracksEdits, withPaths } from './owned-edits.ts';
@@ -14,7 +14,7 @@ import { planEdits } from './plan-edits.ts';
 import type { ChangeRow, GuardRow, PublicRows } from './tables.ts';
 
 /** Called right before a change is committed. Returns why it must be refused, or null. */
-export function admitChange(context: Context, planned: PlannedOk, command: ConfigCommand): string | null {
+export function admitChange(context: Context, planned: PlannedOk, command: Command): string | null {
   const { state, index } = context;
   const guard = 'guard' in command ? command.guard : undefined;
   if (!tracksEdits(state)) return guard === undefined ? null : startGuard(context, planned, guard);

@@ -3,6 +3,7 @@ import type { Config, Guard } from '@flotilla/shared';
 import { fillKeptSettings } from '@flotilla/shared/schema';
 import type { Context } from '../../../state/context.ts';
 import { settingDefault } from '../../../state/feature-level.ts';
+import { callHooks } from '../../../state/feature.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
 import {
   certificateNames,
@@ -51,6 +52,7 @@ export function undoChange(given: Context, row: GuardRow, cause: Cause, evidence
     ...(isPartial ? ['only a part could be undone, so the cause may remain'] : []),
   ];
   const summary = [`revision ${row.revision} undone: ${reason}`, ...remarks, planned.summary].join('; ');
+  callHooks(context.state, 'beforeGuardUndo', context, coveredRevisions(context.state, row.revision));
   commitPlan(context, planned.plan, 'config', summary);
   undoInputs(context.state, row.revision);
   storeEnded(context, {
@@ -60,6 +62,12 @@ export function undoChange(given: Context, row: GuardRow, cause: Cause, evidence
     undoRevision: context.index,
     ...(reopened.length > 0 && { reopened }),
   });
+}
+
+/** Returns the revision of a guard, and those of the guards that it has taken over. */
+function coveredRevisions(state: ReadonlyState, revision: number): number[] {
+  const earlier = [...state.guards.entries()].filter(([, { successor }]) => successor === revision);
+  return [revision, ...earlier.flatMap(([, row]) => coveredRevisions(state, row.revision))];
 }
 
 function planUndo(state: ReadonlyState, row: GuardRow, cause: Cause): Undo {

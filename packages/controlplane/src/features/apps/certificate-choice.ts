@@ -1,0 +1,99 @@
+/** Predicts which certificate a listener presents for a name, without reading all of them for each request. */
+import type { StoredCertificate, StoredListener } from '@flotilla/shared';
+import { certificateFacts } from '@flotilla/shared/runtime';
+import { acmeDomains } from '@flotilla/shared/schema';
+import type { ReadonlyState } from '../../state-machine/index.ts';
+import { ownerOf, servedCertificate } from '../configuration/state/index.ts';
+
+const namesByRow = new WeakMap<object, readonly string[]>();
+const positionsByList = new WeakMap<object, ReadonlyMap<string, number>>();
+const indexes = new WeakMap<object, Index>();
+
+/** Returns the server names of a certificate. A CA bundle has none. */
+export function serverNames(row: StoredCertificate | undefined): readonly string[] {
+  if (row === undefined || (row.acme === undefined && row.keyPem === '')) return [];
+  return namesByRow.getOrInsertComputed(row, () =>
+    row.acme === undefined ? (certificateFacts(row.certPem)?.dnsNames ?? []) : acmeDomains(row.acme),
+  );
+}
+
+/** A wildcard in a certificate stands for exactly one label. */
+export const wildcardOf = (host: string): string => host.replace(/^[^.]+\./, '*.');
+
+/** Returns -1 unless the listener presents the certificate. */
+export function positionOn({ tls }: StoredListener, name: string): number {
+  if (tls === null) return -1;
+  const { certificates } = tls;
+  return (
+    positionsByList
+      .getOrInsertComputed(certificates, () => new Map(certificates.map((item, at) => [item, at])))
+      .get(name) ?? -1
+  );
+}
+
+export const isListedAnywhere = ({ listeners }: ReadonlyState, name: string): boolean =>
+  Iterator.from(listeners.entries()).some(([, row]) => row.protocol === 'https' && positionOn(row, name) !== -1);
+
+interface Index {
+  readonly digest: string;
+  /** The certificates that have each server name. */
+  readonly byServerName: ReadonlyMap<string, readonly string[]>;
+  /** The first certificate of each ACME directory. */
+  readonly byDirectory: ReadonlyMap<string, string>;
+}
+
+function indexOf(state: ReadonlyState): Index {
+  const { certificates } = state;
+  const digest = `${certificates.lo} ${certificates.hi}`;
+  const known = indexes.get(certificates);
+  if (known?.digest === digest) return known;
+  const index = { digest, byServerName: new Map<string, string[]>(), byDirectory: new Map<string, string>() };
+  for (const [name, row] of certificates.entries()) {
+    for (const serverName of serverNames(row)) index.byServerName.getOrInsert(serverName, []).push(name);
+    if (row.acme && !index.byDirectory.has(row.acme.directory) && !ownerOf(state, { kind: 'certificate', name }))
+      index.byDirectory.set(row.acme.directory, name);
+  }
+  indexes.set(certificates, index);
+  return index;
+}
+
+export const acmeModels = (state: ReadonlyState): string[] => [...indexOf(state).byDirectory.values()];
+
+export class CertificateChoice {
+  readonly #state: ReadonlyState;
+  readonly #base: ReadonlyState;
+  readonly #changed = new Map<string, string[]>();
+
+  /** `state` may be a planned one, which differs from `base` only in the `changed` certificates. */
+  constructor(state: ReadonlyState, base = state, changed: readonly string[] = []) {
+    this.#state = state;
+    this.#base = base;
+    for (const name of changed)
+      for (const serverName of serverNames(state.certificates.get(name)))
+        this.#changed.getOrInsert(serverName, []).push(name);
+  }
+
+  /** Returns the certificates that have exactly this server name. */
+  named(serverName: string): string[] {
+    const all = new Set([
+      ...(indexOf(this.#base).byServerName.get(serverName) ?? []),
+      ...(this.#changed.get(serverName) ?? []),
+    ]);
+    return [...all].filter((name) => serverNames(this.#state.certificates.get(name)).includes(serverName));
+  }
+
+  /** Returns null if the host gets the listener's default. Unless `isNow` is set, all orders count as issued. */
+  chosen(listenerName: string, host: string, isNow = false): string | null {
+    const listener = this.#state.listeners.get(listenerName);
+    if (!listener?.tls) return null;
+    const { certificateByName: byName } = listener.tls;
+    for (const serverName of [host, wildcardOf(host)]) {
+      const mapped = byName && Object.hasOwn(byName, serverName) ? [byName[serverName] ?? ''] : [];
+      const [first] = (byName === undefined ? this.named(serverName) : mapped)
+        .filter((name) => positionOn(listener, name) !== -1 && (!isNow || servedCertificate(this.#state, name)))
+        .toSorted((a, b) => positionOn(listener, a) - positionOn(listener, b));
+      if (first !== undefined) return first;
+    }
+    return null;
+  }
+}

@@ -1,0 +1,35 @@
+/** Maps the ports of listeners to those that clients use, which differ in a container and with a port offset. */
+import type { ErrorDetail } from '@flotilla/shared';
+import { type App, DEFAULT_PORTS, type ListenerRef } from '@flotilla/shared/apps';
+import type { ControlSettings } from '../../ports.ts';
+import { type Origin, originName } from './site.ts';
+
+export type NodePorts = Pick<ControlSettings, 'nodeId' | 'portOffset' | 'publishedPorts'>;
+
+/** Returns null if the port is not published. */
+function clientPort({ portOffset, publishedPorts = [] }: NodePorts, port: number): number | null {
+  if (publishedPorts.length === 0) return port + portOffset;
+  return publishedPorts.find(({ target }) => target === port + portOffset)?.published ?? null;
+}
+
+/** Clients of a published HTTP port must be redirected to a port of the host. Returns undefined outside a container. */
+export function publishedHttpsPort(node: NodePorts, app: App): number | undefined {
+  const { httpPort = DEFAULT_PORTS.http, httpsPort = DEFAULT_PORTS.https } = app;
+  if (!node.publishedPorts?.length || httpPort === null || clientPort(node, httpPort) === null) return undefined;
+  return clientPort(node, httpsPort) ?? undefined;
+}
+
+export function unpublishedWarnings(node: NodePorts, { port, protocol }: ListenerRef): ErrorDetail[] {
+  if (clientPort(node, port) !== null) return [];
+  const published = (node.publishedPorts ?? []).map(({ target }) => target - node.portOffset).join(', ');
+  const message = `port ${port} of ${node.nodeId} is not published, so clients outside its container network cannot reach it; use one of ${published}, or publish it and add it to FLOTILLA_PUBLISHED_PORTS`;
+  return [{ path: `${protocol}Port`, message }];
+}
+
+/** Returns the URL of a host on this node, or null if it has no routes. */
+export function urlOf(node: NodePorts, origins: readonly Origin[]): string | null {
+  const origin = origins.find(({ listener }) => listener.protocol === 'https') ?? origins[0];
+  if (origin === undefined) return null;
+  const { port, protocol } = origin.listener;
+  return `${originName(origin.host, { protocol, port: clientPort(node, port) ?? port })}/`;
+}

@@ -1,0 +1,33 @@
+/** Translates paths in the resources of an app to paths in its file. */
+import { type App, mainPoolOf, rulesOf } from '@flotilla/shared/apps';
+
+/** Joins parts of a path, any of which may be empty. */
+export const joinPath = (...parts: readonly string[]): string =>
+  parts
+    .map((part) => part.replace(/^\./, ''))
+    .filter((part) => part !== '')
+    .join('.');
+
+/** `at` is a position in `rulesOf(app)`, and `rest` a path in that route, with its leading dot. */
+export function routePath(app: App, at: number, rest: string): string {
+  const route = app.routes?.[at];
+  const [, index, inner = ''] = /^\.filters\[(\d+)\](.*)$/.exec(rest) ?? [];
+  if (index === undefined) return route === undefined ? 'hosts' : `routes[${at}]${rest}`;
+  const commonCount = (rulesOf(app)[at]?.filters?.length ?? 0) - (route?.filters?.length ?? 0);
+  const own = Number(index) - commonCount;
+  return own < 0 ? `filters[${index}]${inner}` : `routes[${at}].filters[${own}]${inner}`;
+}
+
+export function poolPath(app: App, name: string, rest: string): string {
+  const at = app.pools?.findIndex((pool) => pool.name === name) ?? -1;
+  if (at !== -1) return `pools[${at}]${rest}`;
+  return mainPoolOf(app, name) === null || rest === '' || rest === '.name' ? 'app' : joinPath(rest);
+}
+
+/** A certificate that the file does not list is ordered for one of its hosts. */
+export function certificatePath(app: App, name: string, rest: string): string {
+  const at = app.certificates?.findIndex((certificate) => certificate.name === name) ?? -1;
+  if (at !== -1) return `certificates[${at}]${rest}`;
+  if (app.certificate === name) return 'certificate';
+  return app.acme && !rest.startsWith('.acme.domains') ? joinPath(rest) || 'acme' : 'hosts';
+}

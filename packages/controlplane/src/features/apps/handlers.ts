@@ -1,0 +1,136 @@
+/** Handles the requests that change apps. It is loaded with the first one. */
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { type ErrorDetail, FlotillaError, isObject } from '@flotilla/shared';
+import type { App } from '@flotilla/shared/apps';
+import { validateConfig } from '@flotilla/shared/schema';
+import { type Sealing, sealDraft } from '../../secrets/seal-draft.ts';
+import { canonicalConfig, findContentErrors, keepCurrentValues } from '../configuration/index.ts';
+import type { NodePorts } from './client-ports.ts';
+import { joinPath } from './file-paths.ts';
+import { maintenanceFilter, type MaintenancePage } from './maintenance.ts';
+import { invalidApps, parseApp, within } from './parse.ts';
+import { proposeApps, proposeDeletion, proposeMaintenance, proposeRollback } from './proposal.ts';
+import { type AppParameters, type AppResult, type Exchange, submitApps } from './submit.ts';
+import type { Options, Wish } from './target.ts';
+import { inConfigPaths, proposeWithConfig } from './with-config.ts';
+
+export interface AppExchange extends Exchange {
+  readonly node: NodePorts;
+}
+
+/** How long the parsing of many apps may keep the control thread from other work. */
+const SLICE_MS = 20;
+
+const nameOf = ({ request }: Exchange): string => (request.params as { name: string }).name;
+
+function optionsOf({ request, node }: AppExchange): Options {
+  const { edits, exact = false } = request.query as AppParameters;
+  return { ...(edits && { edits }), exact, node, nowMs: Date.now() };
+}
+
+function sealed<T>(sealing: Sealing, document: T): T {
+  return (sealDraft(sealing, { type: 'config.replace', document }) as { document: T }).document;
+}
+
+async function parseWishes(
+  { context }: Exchange,
+  items: readonly (readonly [prefix: string, value: unknown])[],
+): Promise<Wish[]> {
+  const [wishes, errors]: [Wish[], ErrorDetail[]] = [[], []];
+  let sliceEndMs = performance.now() + SLICE_MS;
+  for (const [prefix, value] of items) {
+    const parsed = parseApp(value);
+    try {
+      if (!parsed.ok) errors.push(...parsed.errors.map(within(prefix)));
+      else
+        wishes.push({
+          ...parsed.value,
+          app: sealed<App>(context.sealing, parsed.value.app),
+          prefix,
+          warnings: parsed.warnings,
+        });
+    } catch (error) {
+      if (!(error instanceof FlotillaError)) throw error;
+      errors.push(...error.details.map(within(prefix)));
+    }
+    if (performance.now() < sliceEndMs) continue;
+    await nextTurn();
+    sliceEndMs = performance.now() + SLICE_MS;
+  }
+  if (errors.length > 0) throw invalidApps(errors);
+  return wishes;
+}
+
+export async function putApp(exchange: AppExchange): Promise<AppResult> {
+  const [name, { body }] = [nameOf(exchange), exchange.request];
+  if (isObject(body) && (body['app'] ?? name) !== name)
+    throw invalidApps([{ path: 'app', message: `must be "${name}", the name in the URL, or be omitted` }]);
+  const wishes = await parseWishes(exchange, [['', isObject(body) ? { app: name, ...body } : body]]);
+  return submitApps(exchange, {
+    usesDefaultGuard: true,
+    propose: (state) => proposeApps(state, wishes, optionsOf(exchange)),
+  });
+}
+
+export async function postApps(exchange: AppExchange): Promise<AppResult> {
+  const { context, request } = exchange;
+  const { apps, config } = request.body as { apps: readonly unknown[]; config?: object };
+  const { keep, base } = request.query as { keep?: string; base?: number };
+  if (config === undefined && (keep ?? base) !== undefined)
+    throw new FlotillaError('BAD_REQUEST', 'keep and base apply only to config; nothing was changed');
+  const wishes = await parseWishes(
+    exchange,
+    apps.map((value, at) => [`apps[${at}]`, value]),
+  );
+  const given = config && inConfigPaths(() => canonicalConfig(config) as object);
+  return submitApps(exchange, {
+    usesDefaultGuard: true,
+    propose(state) {
+      if (given === undefined) return proposeApps(state, wishes, optionsOf(exchange));
+      const current = keepCurrentValues(state, given, { keep, base, keyring: context.sealing.keyring });
+      const document = inConfigPaths(() => sealed(context.sealing, current.document));
+      const proposal = proposeWithConfig(state, wishes, document, optionsOf(exchange));
+      return { ...proposal, kept: [...current.kept, ...proposal.kept] };
+    },
+  });
+}
+
+export const deleteApp = (exchange: AppExchange): Promise<AppResult> =>
+  submitApps(exchange, {
+    usesDefaultGuard: true,
+    propose: (state) => proposeDeletion(state, nameOf(exchange), exchange.node),
+  });
+
+export function rollBackApp(exchange: AppExchange): Promise<AppResult> {
+  const { revision } = (exchange.request.body ?? {}) as { revision?: number };
+  return submitApps(exchange, {
+    usesDefaultGuard: false,
+    propose: (state) => proposeRollback(state, nameOf(exchange), revision, optionsOf(exchange)),
+  });
+}
+
+export function setMaintenance(exchange: AppExchange): Promise<AppResult> {
+  const { request, node } = exchange;
+  const filter = request.method === 'DELETE' ? null : checkedFilter((request.body ?? {}) as MaintenancePage);
+  // A page can run scripts under the name of the site, which is more than an operator may do otherwise.
+  if (filter?.type === 'maintenance' && filter.body !== null && request.caller?.role !== 'admin')
+    throw new FlotillaError('FORBIDDEN', 'a maintenance page with a body of its own needs the role admin');
+  return submitApps(exchange, {
+    usesDefaultGuard: false,
+    propose: (state) => proposeMaintenance(state, nameOf(exchange), filter, node),
+  });
+}
+
+function checkedFilter(page: MaintenancePage) {
+  const filter = maintenanceFilter(page);
+  const document = { listeners: [{ name: 'web', port: 80, protocol: 'http', filters: [filter] }] };
+  const validated = validateConfig(document);
+  const errors = [
+    ...findContentErrors({ kind: 'document', value: document }),
+    ...(validated.ok ? [] : validated.errors),
+  ];
+  const inBody = (path: string): string =>
+    joinPath(path.replace('listeners[0].filters[0]', '').replace('when.not[0].clientIp', 'except'));
+  if (errors.length > 0) throw invalidApps(errors.map(({ path, message }) => ({ path: inBody(path), message })));
+  return filter;
+}

@@ -1,0 +1,270 @@
+/** Puts the apps that a whole-cluster document does not mention back into it, with everything that they need. */
+import { type Config, type ErrorDetail, FlotillaError, isSame, KIND_OF, type StoredListener } from '@flotilla/shared';
+import { freeName, type Listener, namesOf, replaceRoutes, type Route, servesHttp, siteOf } from '@flotilla/shared/apps';
+import { ListenerSchema, NEWEST_LEVEL, RouteSchema, validateConfig } from '@flotilla/shared/schema';
+import { omitDefaults } from '@flotilla/shared/yaml';
+import type { ReadonlyState } from '../../state-machine/index.ts';
+import { ALL_KEPT, type KeptApps } from '../configuration/index.ts';
+import { KINDS, readItem, redactItem, rowsOf } from '../configuration/state/index.ts';
+import { CertificateChoice, positionOn, serverNames, wildcardOf } from './certificate-choice.ts';
+import {
+  certificateReferences,
+  listenerReferences,
+  poolReferences,
+  type Reference,
+  routeReferences,
+} from './references.ts';
+import { type Origin, poolWithoutStates, readPool, readRoutes, storedPool } from './site.ts';
+import { appsDigest, currentVersion, keyOf, liveApps, namesIn } from './state/rows.ts';
+import type { AppRow } from './state/tables.ts';
+import { expansionOf } from './versions.ts';
+
+type Given = Partial<Record<Reference['list'], readonly unknown[]>> & {
+  readonly listeners?: readonly Partial<Listener>[];
+};
+
+/** `extraHosts` keep their routes too, although they belong to no app yet. */
+export function keepApps(state: ReadonlyState, document: unknown, extraHosts: readonly string[] = []): KeptApps {
+  const ifApps = appsDigest(state);
+  const unchanged = { document, kept: [], ifApps, locate: (detail: ErrorDetail) => detail };
+  if (state.appClaims.size + extraHosts.length === 0) return unchanged;
+  // The write reports the errors of a malformed document.
+  const shaped = validateConfig(document, ALL_KEPT, NEWEST_LEVEL, { checksRelations: false });
+  if (!shaped.ok) return unchanged;
+  const { config } = shaped;
+  const mentioned = new Set(config.listeners.filter(servesHttp).flatMap(({ routes }) => routes.map(siteOf)));
+  const rows = liveApps(state).filter(({ owns }) => !namesIn(owns, 'host').some((host) => mentioned.has(host)));
+  const hosts = new Set([...rows.flatMap(({ owns }) => namesIn(owns, 'host')), ...extraHosts]);
+  if (hosts.size === 0) return unchanged;
+  refuseOwnedNames(state, config, rows);
+  const given = document as Given;
+  const origins = [...readRoutes(state, hosts).values()].flat();
+  const placed = placeOrigins(
+    state,
+    { given, config },
+    Map.groupBy(origins, ({ listener }) => listener.name),
+  );
+  const owned = (list: 'pools' | 'certificates') =>
+    rows.flatMap(({ owns }) => namesIn(owns, KIND_OF[list])).map((name) => ({ list, name }));
+  const needed = [
+    ...owned('pools'),
+    ...owned('certificates'),
+    ...origins.flatMap(({ routes }) => routes.flatMap(routeReferences)),
+    ...placed.needed,
+  ];
+  const added = missingItems(state, config, needed);
+  const lists = Object.entries(added).map(([list, items]) => [
+    list,
+    [...(given[list as Reference['list']] ?? []), ...items.values()],
+  ]);
+  const shared = Object.entries(added).flatMap(([list, items]) =>
+    [...items.keys()]
+      .filter((name) => !state.appClaims.has(`${list.slice(0, -1)}/${name}`))
+      .map((name) => `${list}.${name}`),
+  );
+  const result = { ...given, listeners: placed.listeners, ...Object.fromEntries(lists) };
+  const kept = [...rows.map(({ name }) => `apps.${name}`), ...placed.kept, ...shared];
+  return { document: result, kept, ifApps, locate: originalPaths(state, given, result, hosts) };
+}
+
+/** A pool or certificate of the document with the name of an app's would change that app. */
+function refuseOwnedNames(
+  state: ReadonlyState,
+  { pools, certificates, listeners }: Config,
+  rows: readonly AppRow[],
+): void {
+  const byName = new Map(rows.map((row) => [row.name, row]));
+  const ownerOf = (key: string): AppRow | undefined => byName.get(state.appClaims.get(key) ?? '');
+  const details: ErrorDetail[] = [];
+  const refuse = (path: string, { name }: AppRow) =>
+    details.push({ path, message: `belongs to app ${name}; remove it here, or give it another name` });
+  for (const [at, pool] of pools.entries()) {
+    const [owner, stored] = [ownerOf(keyOf('pool', pool.name)), readPool(state, pool.name)];
+    if (owner && !isSame(stored && poolWithoutStates(stored), poolWithoutStates(storedPool(pool))))
+      refuse(`pools[${at}]`, owner);
+  }
+  for (const [at, { name, certPem, acme }] of certificates.entries()) {
+    const [owner, stored] = [ownerOf(keyOf('certificate', name)), state.certificates.get(name)];
+    if (owner === undefined || (stored?.certPem === certPem && isSame(stored.acme, acme))) continue;
+    // A certificate that came with a takeover is not in the app's file, so the document may still renew it.
+    if (namesOf(expansionOf(currentVersion(owner)).certificates).includes(name)) refuse(`certificates[${at}]`, owner);
+  }
+  for (const [at, { name }] of listeners.entries()) {
+    const owner = ownerOf(keyOf('listener', name));
+    if (owner && state.listeners.has(name)) refuse(`listeners[${at}]`, owner);
+  }
+  if (details.length === 0) return;
+  throw new FlotillaError(
+    'CONFLICT',
+    'the configuration would change apps that it does not contain; nothing was changed',
+    {
+      details,
+      hint: 'Correct what is listed in details.',
+    },
+  );
+}
+
+/**
+ * A listener of the document gets the routes if it has the same sockets, or the same name. Otherwise the stored listener
+ * stays with all its settings, because they may restrict access.
+ */
+function placeOrigins(
+  state: ReadonlyState,
+  { given, config }: { given: Given; config: Config },
+  byListener: ReadonlyMap<string, readonly Origin[]>,
+) {
+  const listeners = [...(given.listeners ?? [])];
+  const [kept, needed]: [string[], Pick<Reference, 'list' | 'name'>[]] = [[], []];
+  const sockets = ({ port, protocol, addresses = [] }: StoredListener): string => [port, protocol, ...addresses].join();
+  const stored = (state.order.get('listeners') ?? []).flatMap((name) => state.listeners.get(name) ?? []);
+  const ownRows = stored.filter(({ name }) => state.appClaims.has(keyOf('listener', name)));
+  for (const row of stored.filter(({ name }) => byListener.has(name))) {
+    const origins = byListener.get(row.name) ?? [];
+    const tests = [
+      (item: StoredListener) => sockets(item) === sockets(row),
+      (item: StoredListener) => item.name === row.name && item.protocol === row.protocol,
+    ];
+    const at = ownRows.includes(row)
+      ? undefined
+      : tests.map((test) => config.listeners.findIndex(test)).find((found) => found !== -1);
+    const certificates = neededCertificates(state, config, { row, origins, target: config.listeners[at ?? -1] });
+    needed.push(...certificates.map((name) => ({ list: 'certificates' as const, name })));
+    if (at !== undefined) {
+      listeners[at] = withOrigins(listeners[at] ?? {}, { row, origins, certificates, shaped: config.listeners[at] });
+      continue;
+    }
+    const name = freeName(
+      row.name,
+      listeners.flatMap((item) => item.name ?? []),
+    );
+    const isTaken = listeners.some((item) => item.name === row.name);
+    const entries = Object.entries(row.tls?.certificateByName ?? {}).filter(([, item]) => certificates.includes(item));
+    const tls = row.tls && {
+      ...row.tls,
+      certificates: [],
+      ...(row.tls.certificateByName && { certificateByName: Object.fromEntries(entries) }),
+    };
+    const settings = omitDefaults(ListenerSchema, {
+      ...row,
+      name: isTaken ? name : row.name,
+      tls,
+      routes: [],
+    }) as Listener;
+    listeners.push(withOrigins(settings, { row, origins, certificates }));
+    needed.push(...listenerReferences(row));
+    if (!ownRows.includes(row)) kept.push(`listeners.${row.name}`);
+  }
+  return { listeners, kept, needed };
+}
+
+interface Insertion {
+  readonly row: StoredListener;
+  readonly origins: readonly Origin[];
+  readonly certificates: readonly string[];
+  readonly shaped?: StoredListener | undefined;
+}
+
+function withOrigins(
+  listener: Partial<Listener>,
+  { row, origins, certificates, shaped }: Insertion,
+): Partial<Listener> {
+  const short = (route: Route) => omitDefaults(RouteSchema, route) as Route;
+  const own = listener.routes ?? [];
+  const hosts = new Set(origins.map(({ host }) => host));
+  const others = row.routes.filter((route) => !hosts.has(siteOf(route)));
+  // If the other routes are still those of the cluster, so is the order, and an unchanged document changes nothing.
+  const isAsStored =
+    own.length === (shaped?.routes.length ?? 0) &&
+    isSame(
+      others.map(({ match }) => match),
+      (shaped?.routes ?? []).map(({ match }) => match),
+    );
+  const rest = own.values();
+  const routes = isAsStored
+    ? row.routes.map((route) => (hosts.has(siteOf(route)) ? short(route) : (rest.next().value as Route)))
+    : replaceRoutes(own, new Map(origins.map(({ host, routes: stored }) => [host, stored.map(short)])));
+  if (row.tls === null) return { ...listener, routes };
+  const listed = listener.tls?.certificates ?? [];
+  const all = [...new Set([...listed, ...certificates])];
+  const positions = listed.map((name) => positionOn(row, name));
+  const isInOrder = positions.every((position, at) => position > (positions[at - 1] ?? -1));
+  const byName = listener.tls?.certificateByName;
+  const choice = new Map(
+    Object.entries(row.tls.certificateByName ?? {}).filter(([host, name]) => hosts.has(host) && all.includes(name)),
+  );
+  const tls = {
+    ...listener.tls,
+    certificates: isInOrder ? all.toSorted((a, b) => positionOn(row, a) - positionOn(row, b)) : all,
+    ...(byName && { certificateByName: { ...Object.fromEntries(choice), ...byName } }),
+  };
+  return { ...listener, tls, routes };
+}
+
+/** Returns the listener's certificates that belong to the apps, and the shared ones that the document does not replace. */
+function neededCertificates(
+  state: ReadonlyState,
+  config: Config,
+  { row, origins, target }: Pick<Insertion, 'row' | 'origins'> & { target: StoredListener | undefined },
+): string[] {
+  if (row.tls === null) return [];
+  const listed = new Set(target?.tls?.certificates);
+  const covered = new Set(config.certificates.flatMap((item) => (listed.has(item.name) ? serverNames(item) : [])));
+  const choice = new CertificateChoice(state);
+  const owners = new Set(origins.map(({ host }) => state.appClaims.get(keyOf('host', host))));
+  const shared = origins.flatMap(({ host }) => {
+    if (covered.has(host) || covered.has(wildcardOf(host))) return [];
+    return choice.chosen(row.name, host) ?? (listed.size === 0 ? (row.tls?.certificates[0] ?? []) : []);
+  });
+  const wanted = new Set(shared);
+  const isOwned = (name: string): boolean => owners.has(state.appClaims.get(keyOf('certificate', name)) ?? '');
+  const isOwnListener = state.appClaims.has(keyOf('listener', row.name));
+  return row.tls.certificates.filter((name) => isOwnListener || wanted.has(name) || isOwned(name));
+}
+
+/** Returns the stored items that the document lacks, including those that they refer to, in their stored order. */
+function missingItems(state: ReadonlyState, config: Config, needed: readonly Pick<Reference, 'list' | 'name'>[]) {
+  const seen = new Set(
+    (['pools', 'certificates', 'secrets'] as const).flatMap((list) =>
+      config[list].map(({ name }) => `${list}/${name}`),
+    ),
+  );
+  const missing = new Set<string>();
+  const queue = [...needed];
+  for (const { list, name } of queue) {
+    if (seen.has(`${list}/${name}`)) continue;
+    seen.add(`${list}/${name}`);
+    missing.add(`${list}/${name}`);
+    const [pool, certificate] = [rowsOf(state, 'pools').get(name), state.certificates.get(name)];
+    if (list === 'pools' && pool) queue.push(...poolReferences(pool));
+    if (list === 'certificates' && certificate) queue.push(...certificateReferences(certificate));
+  }
+  const itemsOf = (list: Reference['list']): Map<string, unknown> => {
+    const names = (state.order.get(list) ?? []).filter((name) => missing.has(`${list}/${name}`));
+    return new Map(
+      names.map((name) => [name, omitDefaults(KINDS[list].schema, redactItem(readItem(state, list, name) as object))]),
+    );
+  };
+  return { pools: itemsOf('pools'), certificates: itemsOf('certificates'), secrets: itemsOf('secrets') };
+}
+
+/** Returns a function that translates a path in `result` to one in the given document, or to the name of an app. */
+export function originalPaths(state: ReadonlyState, given: Given, result: Given, hosts: ReadonlySet<string>) {
+  return ({ path, message }: ErrorDetail): ErrorDetail => {
+    const [, list = '', at, routeAt, rest = ''] = /^(\w+)\[(\d+)\](?:\.routes\[(\d+)\])?(.*)$/.exec(path) ?? [];
+    const itemIn = (document: Given) =>
+      (document as Record<string, readonly Partial<Listener>[] | undefined>)[list]?.[Number(at)];
+    const item = itemIn(result);
+    if (item === undefined) return { path, message };
+    const isInserted = (route: Route): boolean => servesHttp(item as Listener) && hosts.has(siteOf(route));
+    const appOf = (route: Route): string => state.appClaims.get(keyOf('host', siteOf(route))) ?? siteOf(route);
+    const routeText = (index: number, prefix = ''): string => {
+      const routes = item.routes ?? [];
+      if (routes[index] && isInserted(routes[index]))
+        return prefix === '' ? `a route of app ${appOf(routes[index])}` : `apps.${appOf(routes[index])}`;
+      return `${prefix}routes[${routes.slice(0, index).filter((route) => !isInserted(route)).length}]`;
+    };
+    const text = message.replaceAll(/(?<![.\w])routes\[(\d+)\]/g, (_, index: string) => routeText(Number(index)));
+    if (routeAt !== undefined) return { path: routeText(Number(routeAt), `${list}[${at}].`) + rest, message: text };
+    return { path: itemIn(given) === undefined ? `${list}.${item.name}${rest}` : path, message: text };
+  };
+}

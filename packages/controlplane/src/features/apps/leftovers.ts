@@ -1,0 +1,133 @@
+/** Decides which of the listeners, pools and certificates that apps no longer need are removed. Nothing in use is. */
+import { type ErrorDetail, isSame, type StoredListener } from '@flotilla/shared';
+import type { ReadonlyState } from '../../state-machine/index.ts';
+import { type Delta, planDeltaRows, rowsOf, servedCertificate, stateAfter } from '../configuration/state/index.ts';
+import { hostsOfTarget } from './build-delta.ts';
+import { CertificateChoice } from './certificate-choice.ts';
+import { joinPath } from './file-paths.ts';
+import { invalidApps } from './parse.ts';
+import { type LiveRoutes, storedListener } from './site.ts';
+import { keyOf, namesIn } from './state/rows.ts';
+import type { Target } from './target.ts';
+import { Uses, userText } from './uses.ts';
+
+export interface Leftovers {
+  readonly removed: Delta['removed'];
+  /** The keys of certificates that an app keeps until their successors are issued. */
+  readonly interim: ReadonlyMap<Target, readonly string[]>;
+  readonly warnings: readonly ErrorDetail[];
+}
+
+/** Returns the state after a delta, and its users. The references in it are not checked. */
+export function previewDelta(state: ReadonlyState, delta: Delta): { after: ReadonlyState; uses: Uses } {
+  const rows = planDeltaRows(state, delta);
+  if (!rows.ok) throw invalidApps(rows.details);
+  const after = stateAfter(state, rows.plan);
+  return { after, uses: new Uses(after, new CertificateChoice(after, state, Object.keys(rows.plan.certificates))) };
+}
+
+export function findLeftovers(
+  state: ReadonlyState,
+  live: LiveRoutes,
+  targets: readonly Target[],
+  delta: Delta,
+): Leftovers {
+  const owned = new Set(targets.flatMap(({ owns }) => [...(owns ?? [])]));
+  const candidates = new Map(
+    targets.flatMap((target) => target.leftovers.filter((key) => !owned.has(key)).map((key) => [key, target] as const)),
+  );
+  const left = targets.flatMap((target) =>
+    hostsOfTarget(target)
+      .flatMap((host) => live.get(host) ?? [])
+      .map(({ listener }) => listener.name)
+      .filter((name) => !target.origins.some(({ listener }) => listener.name === name)),
+  );
+  const [interim, warnings] = [new Map<Target, string[]>(), [] as ErrorDetail[]];
+  if (candidates.size + left.length === 0) return { removed: delta.removed, interim, warnings };
+  const { after, uses } = previewDelta(state, delta);
+  const gone = new Set<string>();
+  /** Removes an item unless it has a user that stays. */
+  const decide = (key: string, users: readonly string[]): void => {
+    const [user, target] = [users.find((other) => !gone.has(other)), candidates.get(key)];
+    if (user === undefined) gone.add(key);
+    else if (target?.previous?.owns.includes(key))
+      warnings.push({
+        path: joinPath(target.prefix, 'app'),
+        message: `${userText(key)} stays, but no longer belongs to the app, because ${userText(user)} uses it`,
+      });
+  };
+  const existing = (kind: 'listener' | 'pool' | 'certificate'): string[] =>
+    namesIn(candidates.keys(), kind).filter((name) => rowsOf(after, `${kind}s`).get(name) !== undefined);
+
+  for (const name of existing('listener')) {
+    const hosts = [...uses.hostsOn(name)].map((host) => keyOf('host', host));
+    decide(keyOf('listener', name), after.listeners.get(name)?.routes.length ? [...hosts, 'passthrough/route'] : hosts);
+  }
+  const idle = [...new Set(left)]
+    .flatMap((name) => after.listeners.get(name) ?? [])
+    .filter((row) => isIdle(after, row, owned));
+  const belongsToApps = (name: string): boolean =>
+    candidates.has(keyOf('certificate', name)) || owned.has(keyOf('certificate', name));
+  for (const { name, tls } of idle) if (tls?.certificates.every(belongsToApps)) gone.add(keyOf('listener', name));
+  for (const name of existing('pool')) decide(keyOf('pool', name), uses.ofPool(name));
+
+  const origins = Map.groupBy(
+    targets.flatMap(({ origins: own }) => own),
+    ({ host }) => keyOf('host', host),
+  );
+  const presentedTo = (user: string): string[] | undefined =>
+    origins.get(user)?.flatMap(({ certificates }) => certificates);
+  const presenters = new Map(
+    [...origins.keys()].flatMap((user) => (presentedTo(user) ?? []).map((name) => [name, user] as const)),
+  );
+  const isIssued = (name: string): boolean => servedCertificate(after, name) !== undefined;
+  // An order can refer to a CA bundle, so the orders are decided first.
+  const isOrder = (name: string): number => Number(after.certificates.get(name)?.acme !== undefined);
+  for (const name of existing('certificate').toSorted((a, b) => isOrder(b) - isOrder(a))) {
+    const [key, users] = [keyOf('certificate', name), uses.ofCertificate(name)];
+    // A host that gets other certificates needs this one only until they are issued.
+    const { served = [], others = [] } = Object.groupBy(users, (user) =>
+      presentedTo(user)?.length ? 'served' : 'others',
+    );
+    const target = candidates.get(key) as Target;
+    if (isIssued(name) && !presenters.has(name) && served.some((user) => !presentedTo(user)?.some(isIssued))) {
+      interim.getOrInsert(target, []).push(key);
+      warnings.push({
+        path: joinPath(target.prefix, 'hosts'),
+        message: `certificate ${name} stays until its successor is issued; apply the app again then`,
+      });
+      continue;
+    }
+    const emptied = Array.from(after.listeners.entries(), ([, row]) => row).filter(({ tls }) =>
+      tls?.certificates.every((other) => other === name || gone.has(keyOf('certificate', other))),
+    );
+    const presenter = presenters.get(name);
+    decide(key, [
+      ...others,
+      ...(presenter ? [presenter] : []),
+      ...uses.ofDefault(name),
+      ...emptied.map((row) => keyOf('listener', row.name)),
+    ]);
+  }
+  // The CA validates orders through an HTTP listener, even one without routes.
+  const hasOrders = () =>
+    Iterator.from(after.certificates.entries()).some(
+      ([name, { acme }]) => acme && !gone.has(keyOf('certificate', name)),
+    );
+  for (const { name, protocol } of idle)
+    if (protocol === 'http' && /^http(-\d+)?$/.test(name) && !hasOrders()) gone.add(keyOf('listener', name));
+  const removed = {
+    listeners: namesIn(gone, 'listener'),
+    pools: namesIn(gone, 'pool'),
+    certificates: namesIn(gone, 'certificate'),
+  };
+  return { removed, interim, warnings };
+}
+
+/** Whether a shared listener has neither routes nor settings, so that nothing is lost if an app creates it again. */
+function isIdle(state: ReadonlyState, row: StoredListener, owned: ReadonlySet<string>): boolean {
+  const { name, port, protocol, tls, routes } = row;
+  // A provider may add routes to the listener at any time.
+  if (routes.length > 0 || state.providedRoutes.size > 0 || owned.has(keyOf('listener', name))) return false;
+  return isSame(row, storedListener({ name, port, protocol, tls: tls && { certificates: tls.certificates } }));
+}

@@ -1,0 +1,159 @@
+/** Computes a change of apps from the state: the content of its command, and what the response reports. */
+import { type AppOutcome, type ErrorDetail, FlotillaError, isSame, rewordMessage } from '@flotilla/shared';
+import { ERRORS_MAX_COUNT } from '@flotilla/shared/schema';
+import type { ReadonlyState } from '../../state-machine/index.ts';
+import { changedNames, type Delta } from '../configuration/state/index.ts';
+import { Batch, refuseConflicts } from './batch.ts';
+import { buildDelta } from './build-delta.ts';
+import { type NodePorts, urlOf } from './client-ports.ts';
+import { joinPath } from './file-paths.ts';
+import { findLeftovers, previewDelta } from './leftovers.ts';
+import type { MaintenanceFilter } from './maintenance.ts';
+import { invalidApps, parseApp, within } from './parse.ts';
+import { planApp, planDeletion, planMaintenance } from './plan-app.ts';
+import { checkNames, reviewTargets } from './review.ts';
+import { type LiveRoutes, readRoutes } from './site.ts';
+import type { AppRecord } from './state/commands.ts';
+import { namesIn } from './state/rows.ts';
+import { hostConflicts } from './takeover.ts';
+import type { Options, Target, Wish } from './target.ts';
+import { appOf, existingApp, versionOfApps, versionToRestore } from './versions.ts';
+
+export interface Proposal {
+  readonly targets: readonly Target[];
+  readonly records: readonly AppRecord[];
+  readonly delta: Delta;
+  /** Replaces the whole configuration, in place of `delta`. */
+  readonly document?: object;
+  readonly summary: string;
+  /** Computes the precondition `ifVersion`. */
+  readonly version: () => string;
+  readonly apps: readonly AppOutcome[];
+  readonly kept: readonly string[];
+  /** Their paths are those of the request. */
+  readonly warnings: readonly ErrorDetail[];
+  readonly restores?: number;
+}
+
+export function proposeApps(state: ReadonlyState, wishes: readonly Wish[], options: Options): Proposal {
+  const batch = new Batch(state, wishes, options);
+  const first = new Map<string, Wish>();
+  const repeated = wishes.filter((wish) =>
+    [wish.app.app, batch.previousOf(wish)?.name].some((name) => name && first.getOrInsert(name, wish) !== wish),
+  );
+  if (repeated.length > 0)
+    throw invalidApps(
+      repeated.map(({ prefix }) => ({ path: joinPath(prefix, 'app'), message: 'this app is given twice' })),
+    );
+  refuseConflicts(wishes.flatMap(({ app, prefix }) => hostConflicts(batch, app).map(within(prefix))));
+  const targets = wishes.map((wish) => planApp(batch, wish));
+  const ownerOf = checkNames(batch, wishes, targets);
+  const proposal = proposalOf(state, batch.routes, targets, options.node);
+  const { delta } = proposal;
+  const found = reviewTargets({ batch, delta, ownerOf, ...previewDelta(state, delta) }, targets);
+  return { ...proposal, warnings: [...proposal.warnings, ...found] };
+}
+
+export function proposeRollback(
+  state: ReadonlyState,
+  name: string,
+  revision: number | undefined,
+  options: Options,
+): Proposal {
+  const version = versionToRestore(state, name, revision);
+  const parsed = parseApp(appOf(version));
+  if (!parsed.ok) throw invalidApps(parsed.errors);
+  const restores = version.restores !== undefined && version.restores === revision ? revision : version.revision;
+  const proposal = proposeApps(state, [{ ...parsed.value, prefix: '', warnings: [], restores }], options);
+  return { ...proposal, restores, summary: `app ${name} back to revision ${restores}` };
+}
+
+export function proposeDeletion(state: ReadonlyState, name: string, node: NodePorts): Proposal {
+  const row = existingApp(state, name);
+  return proposalOf(state, readRoutes(state, new Set(namesIn(row.owns, 'host'))), [planDeletion(row)], node);
+}
+
+export function proposeMaintenance(
+  state: ReadonlyState,
+  name: string,
+  filter: MaintenanceFilter | null,
+  node: NodePorts,
+): Proposal {
+  const row = existingApp(state, name);
+  const routes = readRoutes(state, new Set(namesIn(row.owns, 'host')));
+  const proposal = proposalOf(state, routes, [planMaintenance(state, routes, row, filter)], node);
+  return { ...proposal, summary: `maintenance of app ${name} ${filter === null ? 'ended' : 'started'}` };
+}
+
+function proposalOf(state: ReadonlyState, routes: LiveRoutes, targets: readonly Target[], node: NodePorts): Proposal {
+  const written = buildDelta(state, routes, targets);
+  const { removed, interim, warnings } = findLeftovers(state, routes, targets, written.delta);
+  const records: AppRecord[] = [];
+  const apps = targets.map((target): AppOutcome => {
+    const { app, previous, version, edits, conflicts, takesOver, deferredRedirects } = target;
+    const owns = target.owns && [...target.owns, ...(interim.get(target) ?? [])].toSorted();
+    const isChanged = written.changed.has(target) || version !== undefined || !isSame(owns, previous?.owns);
+    if (previous !== undefined && previous.name !== app.app) records.push({ name: previous.name, owns: null });
+    if (isChanged) records.push({ name: app.app, owns, ...(version && { version }) });
+    const change = owns === null ? 'deleted' : previous === undefined ? 'created' : isChanged ? 'changed' : 'unchanged';
+    const hosts = app.hosts.map((host) => ({
+      host,
+      url: urlOf(
+        node,
+        target.origins.filter((item) => item.host === host),
+      ),
+    }));
+    return { name: app.app, change, hosts, edits, conflicts, takesOver, deferredRedirects };
+  });
+  const named = (wanted: AppOutcome['change']): string[] =>
+    apps.flatMap(({ name, change }) => (change === wanted ? name : []));
+  const keptOf = ({ app, kept }: Target) =>
+    kept.map((path) => (path === 'maintenance' ? `apps.${app.app}.maintenance` : path));
+  return {
+    ...{ targets, records, apps, delta: { ...written.delta, removed }, kept: targets.flatMap(keptOf) },
+    summary: changedNames('app', { added: named('created'), changed: named('changed'), removed: named('deleted') }),
+    version: () =>
+      versionOfApps(
+        state,
+        routes,
+        targets.map(({ app }) => app),
+      ),
+    warnings: [
+      ...targets.flatMap((target) => target.warnings.map(rewordMessage).map(within(target.prefix))),
+      ...warnings,
+    ],
+  };
+}
+
+/** Throws if the change would undo edits or replace what no app owns, and the request has not decided that. */
+export function refuseUndecided(
+  { targets }: Proposal,
+  decided: { readonly edits?: string; readonly takeOver?: boolean },
+): void {
+  const refuse = (message: string, hint: string, find: (target: Target) => readonly string[]): void => {
+    const details = targets.flatMap((target) =>
+      find(target).map((text) => ({ path: joinPath(target.prefix, 'app'), message: text })),
+    );
+    if (details.length > 0)
+      throw new FlotillaError('CONFLICT', `${message}; nothing was changed`, {
+        details: details.slice(0, ERRORS_MAX_COUNT),
+        hint,
+      });
+  };
+  if (decided.takeOver !== true)
+    refuse('the app would replace what belongs to no app', 'To take it over, add ?takeOver=true.', ({ takesOver }) =>
+      takesOver.map((item) => `${item} exists already`),
+    );
+  if (decided.edits === undefined)
+    refuse(
+      'this would undo edits of the app',
+      'Keep them with ?edits=merge, or discard them with ?edits=overwrite.',
+      ({ edits }) => edits.map(({ path, kind }) => `${path} was ${kind}`),
+    );
+  if (decided.edits === 'merge')
+    refuse(
+      'the edits of the app conflict with its file',
+      'Put the edits into the file, or discard them with ?edits=overwrite.',
+      ({ conflicts }) => conflicts.map((path) => `${path} was changed by both`),
+    );
+}

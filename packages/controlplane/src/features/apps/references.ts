@@ -1,0 +1,51 @@
+/** Lists the pools, certificates and secrets that the items of a configuration refer to. */
+import type { CertificateConfig, StoredListener } from '@flotilla/shared';
+import { namesUsedBy, secretsOfPool } from '@flotilla/shared/schema';
+import type { PoolRow } from '../../state/rows.ts';
+import type { StoredRoute } from '../configuration/state/index.ts';
+
+export interface Reference {
+  readonly list: 'pools' | 'certificates' | 'secrets';
+  readonly name: string;
+  /** Relative to the item. */
+  readonly path: string;
+}
+
+const to = (list: Reference['list'], name: string | null | undefined, path: string): Reference[] =>
+  name ? [{ list, name, path }] : [];
+
+function ofFilters(filters: readonly { readonly type: string }[] = []): Reference[] {
+  return filters.flatMap((filter, at) =>
+    (['pools', 'secrets'] as const).flatMap((list) =>
+      namesUsedBy(filter, list).flatMap((name) => to(list, name, `filters[${at}]`)),
+    ),
+  );
+}
+
+export const routeReferences = ({ pool, split, filters }: StoredRoute): Reference[] => [
+  ...to('pools', pool, 'pool'),
+  ...split.flatMap((share, at) => to('pools', share.pool, `split[${at}].pool`)),
+  ...ofFilters(filters),
+];
+
+/** Leaves out the routes, and the certificates that the listener presents. */
+export const listenerReferences = ({ filters, tls }: Pick<StoredListener, 'filters' | 'tls'>): Reference[] => [
+  ...ofFilters(filters),
+  ...to('certificates', tls?.clientCa, 'tls.clientCa'),
+];
+
+export function poolReferences(pool: Pick<PoolRow, 'upstream' | 'health'>): Reference[] {
+  const settings = Object.entries({ 'upstream.tls': pool.upstream.tls, 'health.tlsOptions': pool.health.tlsOptions });
+  return [
+    ...settings.flatMap(([path, tls]) => [
+      ...to('certificates', tls?.ca, `${path}.ca`),
+      ...to('certificates', tls?.clientCertificate, `${path}.clientCertificate`),
+    ]),
+    ...secretsOfPool(pool).flatMap((name) => to('secrets', name, 'health.passwordSecret')),
+  ];
+}
+
+export const certificateReferences = ({ acme }: Pick<CertificateConfig, 'acme'>): Reference[] => [
+  ...to('certificates', acme?.ca, 'acme.ca'),
+  ...to('secrets', acme?.eab?.secret, 'acme.eab.secret'),
+];

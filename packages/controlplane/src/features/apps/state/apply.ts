@@ -1,0 +1,87 @@
+/** Applies a change of apps: one ordinary plan for the configuration, and the rows of the apps. */
+import { isObject, isSame } from '@flotilla/shared';
+import { type Context, ok, refuse } from '../../../state/context.ts';
+import { callHooks } from '../../../state/feature.ts';
+import type { CommandResult } from '../../../state/result.ts';
+import type { ReadonlyState } from '../../../state/state.ts';
+import {
+  commitPlan,
+  isEmptyPlan,
+  planConfigCommand,
+  planDelta,
+  revisionMismatchOf,
+} from '../../configuration/state/index.ts';
+import { basisOf, keysOfChange } from './basis.ts';
+import type { AppChange, AppRecord } from './commands.ts';
+import { evictRemoved } from './lifecycle.ts';
+import { appliedVersion, keyOf, type KeyKind, liveApp, writeApps } from './rows.ts';
+import type { AppRow, VersionRow } from './tables.ts';
+
+const VERSIONS_MAX_COUNT = 6;
+
+export function applyAppChange(context: Context, command: AppChange): CommandResult {
+  const { state } = context;
+  const { records, delta, document, guard } = command;
+  const mismatch = revisionMismatchOf(state, command.ifMatch);
+  if (mismatch !== null) return refuse(context, mismatch.code, mismatch.message, mismatch.details);
+  // The node has checked all of this on its own state, so a failure means that it must compute the command again.
+  const obstacle =
+    basisOf(state, command) === command.basis ? ownershipObstacle(state, command) : 'the app has changed';
+  if (obstacle !== null) return refuse(context, 'VERSION_MISMATCH', obstacle);
+  if (document !== undefined || records.length > 1) context.changes.beforeLongStep();
+  const planned =
+    document === undefined
+      ? planDelta(state, delta)
+      : planConfigCommand(state, { v: 1, type: 'config.replace', document });
+  if (!planned.ok) return refuse(context, 'VERSION_MISMATCH', planned.message, planned.details);
+  const hasPlan = !isEmptyPlan(planned.plan);
+  const isNew = ({ name, owns, version }: AppRecord) =>
+    version !== undefined || !isSame(owns, liveApp(state, name)?.owns);
+  if (!hasPlan && !records.some(isNew)) return ok(context, false, false);
+  const summary = [command.summary, hasPlan ? planned.summary : ''].filter((text) => text !== '').join('; ');
+  const change = { type: 'delta', guard } as const;
+  const refusal = hasPlan && callHooks(state, 'beforeChange', context, { ...planned, summary }, change).find(Boolean);
+  if (refusal) return refuse(context, 'CONFLICT', refusal);
+  const created = records.length > 0 && records.every(({ name }) => liveApp(state, name) === undefined);
+  writeApps(
+    state,
+    records.map((record) => rowAfter(context, record)),
+  );
+  commitPlan(context, planned.plan, records.length === 1 ? `app ${records[0]?.name}` : 'config', summary);
+  if (records.some(({ owns }) => owns === null)) evictRemoved(state);
+  return ok(context, true, created);
+}
+
+function ownershipObstacle(state: ReadonlyState, command: AppChange): string | null {
+  const { records, delta } = command;
+  const names = new Set(records.map(({ name }) => name));
+  const claimed = records.flatMap(({ owns }) => owns ?? []);
+  if (names.size < records.length || new Set(claimed).size < claimed.length) return 'an app or a claim is repeated';
+  const absent = records.find(({ name, version }) => version === undefined && liveApp(state, name) === undefined);
+  if (absent !== undefined) return `there is no app ${absent.name}`;
+  const written = (kind: KeyKind, items: readonly unknown[]): string[] =>
+    items.flatMap((item) => (isObject(item) && typeof item['name'] === 'string' ? keyOf(kind, item['name']) : []));
+  const keys = [
+    ...keysOfChange(state, command),
+    ...written('listener', delta.listeners),
+    ...written('pool', delta.pools),
+    ...written('certificate', delta.certificates),
+  ];
+  for (const key of keys) {
+    const owner = state.appClaims.get(key);
+    if (owner !== undefined && !names.has(owner)) return `${key.replace('/', ' ')} belongs to app ${owner}`;
+  }
+  return null;
+}
+
+function rowAfter({ state, index, timeMs, author }: Context, { name, owns, version }: AppRecord): AppRow {
+  const row = state.apps.get(name) ?? { name, index, owns: [], versions: [] };
+  const isFirst = liveApp(state, name) === undefined;
+  const added: VersionRow[] = version
+    ? [{ ...version, revision: index, at: timeMs, author, owns: owns ?? [], ...(isFirst && { isFirst }) }]
+    : [];
+  const next = { name, index, owns: owns ?? row.owns, versions: [...added, ...row.versions] };
+  // The version of the last file is what edits are compared with, however many rollbacks follow it.
+  const versions = next.versions.filter((other, at) => at < VERSIONS_MAX_COUNT || other === appliedVersion(next));
+  return { ...next, versions, ...(owns === null && { removedRevision: index }) };
+}

@@ -1,0 +1,36 @@
+/** The log command of apps. */
+import type { GuardSettings } from '@flotilla/shared/schema';
+import type { Envelope } from '../../../state/commands.ts';
+import type { Delta } from '../../configuration/state/index.ts';
+import type { VersionContent } from './tables.ts';
+
+export interface AppRecord {
+  readonly name: string;
+  /** All keys that the app owns afterwards, or null if it is removed. */
+  readonly owns: readonly string[] | null;
+  /** Absent if the app itself stays the same, as for maintenance. */
+  readonly version?: VersionContent;
+}
+
+/** Changes the resources and the rows of apps in one revision. */
+export interface AppChange extends Envelope {
+  readonly type: 'app.change';
+  readonly records: readonly AppRecord[];
+  readonly delta: Delta;
+  /** Replaces the whole configuration, in place of `delta`. */
+  readonly document?: unknown;
+  /** The result of `basisOf` on the state from which the command was computed. */
+  readonly basis: string;
+  /** Identifies the client's request, which gives another command once it has been applied. */
+  readonly request: string;
+  /** For the history, such as `app shop changed`. */
+  readonly summary: string;
+  readonly ifMatch?: number;
+  readonly guard?: GuardSettings;
+}
+
+declare module '../../../state/commands.ts' {
+  interface CommandsByFeature {
+    readonly apps: AppChange;
+  }
+}

@@ -1,0 +1,53 @@
+/** Reads and writes the rows of apps, and keeps their claims consistent with them. */
+import type { ReadonlyState, State } from '../../../state/state.ts';
+import type { AppRow, VersionRow } from './tables.ts';
+
+export type KeyKind = 'host' | 'pool' | 'certificate' | 'listener';
+
+export const keyOf = (kind: KeyKind, name: string): string => `${kind}/${name}`;
+
+/** Returns the names in the keys of one kind. */
+export const namesIn = (keys: Iterable<string>, kind: KeyKind): string[] =>
+  Array.from(keys).flatMap((key) => (key.startsWith(`${kind}/`) ? key.slice(kind.length + 1) : []));
+
+/** Returns undefined for an app that was removed. */
+export function liveApp({ apps }: ReadonlyState, name: string): AppRow | undefined {
+  const row = apps.get(name);
+  return row?.removedRevision === undefined ? row : undefined;
+}
+
+export const liveApps = ({ apps }: ReadonlyState): AppRow[] =>
+  Array.from(apps.entries(), ([, row]) => row).filter(({ removedRevision }) => removedRevision === undefined);
+
+/** The oldest stored version stands in if a guard has undone all of them. */
+export const currentVersion = ({ versions }: AppRow): VersionRow =>
+  versions.find(({ undoneRevision }) => undoneRevision === undefined) ?? (versions.at(-1) as VersionRow);
+
+/** Returns the version that a file last gave the app, as opposed to a rollback. */
+export const appliedVersion = (row: AppRow): VersionRow =>
+  row.versions.find(({ undoneRevision, restores }) => (undoneRevision ?? restores) === undefined) ??
+  currentVersion(row);
+
+/** Changes whenever any app does. */
+export const appsDigest = ({ apps }: ReadonlyState): string => `${apps.lo}.${apps.hi}`;
+
+/** Writes rows in one step, so that keys can move between them. A key that another app has is left out. */
+export function writeApps(state: State, rows: readonly AppRow[]): void {
+  const { apps, appClaims } = state;
+  for (const { name } of rows) for (const key of liveApp(state, name)?.owns ?? []) appClaims.delete(key);
+  for (const row of rows) {
+    const isLive = row.removedRevision === undefined;
+    const owns = isLive ? [...new Set(row.owns)].filter((key) => !appClaims.has(key)) : row.owns;
+    if (isLive) for (const key of owns) appClaims.set(key, row.name);
+    apps.set(row.name, { ...row, owns });
+  }
+}
+
+export function checkClaims(state: ReadonlyState): string[] {
+  const owned = liveApps(state).flatMap(({ name, owns }) => owns.map((key) => [key, name] as const));
+  const lost = owned.filter(([key, name]) => state.appClaims.get(key) !== name);
+  return [
+    ...lost.map(([key, name]) => `apps: ${name} has no claim on ${key}`),
+    ...(owned.length === state.appClaims.size ? [] : ['appClaims: a claim has no app']),
+  ];
+}

@@ -1,0 +1,47 @@
+/** The replicated tables of apps. They record what was applied and who owns what; the resources are in the configuration. */
+import type { Table } from '../../../state/table.ts';
+
+/** What the node that received a change has computed. The state machine does not read the two texts. */
+export interface VersionContent {
+  /** The app as JSON, without private keys. */
+  readonly app: string;
+  /** What it was expanded to, as JSON. */
+  readonly expansion: string;
+  /** For a rollback, the revision of the version that it restores. */
+  readonly restores?: number;
+}
+
+export interface VersionRow extends VersionContent {
+  readonly revision: number;
+  readonly at: number;
+  readonly author: string;
+  /** The keys that the app gets back if a guard undoes the next version. */
+  readonly owns: readonly string[];
+  /** Set if the app did not exist before. */
+  readonly isFirst?: true;
+  /** The revision with which a guard has undone this version. */
+  readonly undoneRevision?: number;
+}
+
+export interface AppRow {
+  readonly name: string;
+  /** The log index of the last command for the app, so that each one changes the digest of the table. */
+  readonly index: number;
+  /** Keys such as `host/shop.example.com` and `pool/shop`. They are claimed unless the app is removed. */
+  readonly owns: readonly string[];
+  /** Newest first. */
+  readonly versions: readonly VersionRow[];
+  /** Set while the app does not exist. Its row stays for a time, so that a rollback can restore it. */
+  readonly removedRevision?: number;
+}
+
+export interface AppsTables {
+  /** By name. */
+  readonly apps: Table<AppRow>;
+  /** The name of the app that owns each key. */
+  readonly appClaims: Table<string>;
+}
+
+declare module '../../../state/state.ts' {
+  interface Tables extends AppsTables {}
+}

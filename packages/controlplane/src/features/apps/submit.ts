@@ -1,0 +1,153 @@
+/** Previews or commits a change of apps. If another change overtakes it, it is computed again from the new state. */
+import { createHash } from 'node:crypto';
+import {
+  type AppDryRunResponse,
+  type AppWriteResponse,
+  type ErrorDetail,
+  FlotillaError,
+  LEVEL_OF,
+  rewordMessage,
+  type WriteResponse,
+} from '@flotilla/shared';
+import { ERRORS_MAX_COUNT } from '@flotilla/shared/schema';
+import type { FastifyReply, FastifyRequest } from 'fastify';
+import { commit, conditions, type WriteParameters } from '../../api/exchange.ts';
+import { revisionMismatch } from '../../api/revision.ts';
+import { markAdmitted } from '../../host/admitted.ts';
+import type { Draft } from '../../host/cluster-host.ts';
+import { hasOutcome, type ReadonlyState } from '../../state-machine/index.ts';
+import {
+  type ConfigContext,
+  examineDelta,
+  examineDocument,
+  type Examined,
+  guardOf,
+  type GuardParameters,
+  needLevel,
+} from '../configuration/index.ts';
+import { EMPTY_DELTA } from '../configuration/state/index.ts';
+import { itemsOfDocument, itemsOfState, locator } from './locate.ts';
+import { distinct } from './parse.ts';
+import { type Proposal, refuseUndecided } from './proposal.ts';
+import { basisOf } from './state/basis.ts';
+import type { DocumentProposal } from './with-config.ts';
+
+export interface AppParameters extends WriteParameters, GuardParameters {
+  readonly ifVersion?: string;
+  readonly edits?: 'merge' | 'overwrite';
+  readonly takeOver?: boolean;
+  readonly exact?: boolean;
+}
+
+export interface Exchange {
+  readonly context: ConfigContext;
+  readonly request: FastifyRequest;
+  readonly reply: FastifyReply;
+}
+
+export interface Operation {
+  readonly propose: (state: ReadonlyState) => Proposal | DocumentProposal;
+  /** False if the operator has already judged the change, so that the default guard must not undo it. */
+  readonly usesDefaultGuard: boolean;
+}
+
+export type AppResult = AppWriteResponse | AppDryRunResponse;
+
+/** Of the requests that change one app at the same time, one succeeds in each attempt. */
+const ATTEMPTS_MAX_COUNT = 16;
+
+export async function submitApps(exchange: Exchange, { propose, usesDefaultGuard }: Operation): Promise<AppResult> {
+  const { context, request, reply } = exchange;
+  const host = context.host();
+  const query = request.query as AppParameters;
+  await needLevel(host, LEVEL_OF.apps, 'apps');
+  const { key, ...origin } = conditions(request, host, () => true);
+  const envelope = { type: 'app.change', ...origin, request: fingerprint(request) } as const;
+  // The log stores the refusal of an attempt under its key, so each needs its own. A client's key has no spaces.
+  const keys = Array.from({ length: ATTEMPTS_MAX_COUNT }, (_, at) => key && (at === 0 ? key : `${key} ${at}`));
+  const send = async (content: object, attemptKey: string | undefined): Promise<WriteResponse> => {
+    const draft = markAdmitted({ ...envelope, ...content, ...(attemptKey && { key: attemptKey }) }) as Draft;
+    return JSON.parse(await commit(context, request, reply, draft)) as WriteResponse;
+  };
+  for (const attemptKey of keys) {
+    await host.read('linearizable');
+    const { state, revision } = host;
+    try {
+      // A repeated request must get its first result, although the state that it was computed from is gone.
+      if (attemptKey && query.dryRun !== true && hasOutcome(state, origin.author, attemptKey))
+        return {
+          ...(await send({ records: [], delta: EMPTY_DELTA, basis: '', summary: '' }, attemptKey)),
+          apps: [],
+          kept: [],
+        };
+    } catch (error) {
+      if (isOvertaken(error)) continue;
+      throw error;
+    }
+    if (origin.ifMatch !== undefined && origin.ifMatch !== revision) throw revisionMismatch(revision);
+    const proposal = propose(state);
+    const { records, delta, summary, apps, kept, restores } = proposal;
+    const version = query.dryRun === true || query.ifVersion !== undefined ? proposal.version() : '';
+    if ((query.ifVersion ?? version) !== version)
+      throw new FlotillaError('VERSION_MISMATCH', 'the app has changed', {
+        hint: 'Nothing was changed. Get it again, repeat your change, and send its version as ifVersion.',
+      });
+    if (query.dryRun !== true) refuseUndecided(proposal, query);
+    const guard = guardOf(state, query, usesDefaultGuard);
+    const basis = basisOf(state, proposal);
+    const examined = await examine(exchange, proposal);
+    const warnings = distinct([...proposal.warnings, ...examined.warnings]).slice(0, ERRORS_MAX_COUNT);
+    if (query.dryRun === true) {
+      const changed = examined.changed || records.length > 0;
+      const text = [records.length > 0 ? summary : '', examined.changed || !changed ? examined.summary : '']
+        .filter(Boolean)
+        .join('; ');
+      const created = apps.length > 0 && apps.every(({ change }) => change === 'created');
+      const result = {
+        dryRun: true,
+        revision,
+        changed,
+        created,
+        summary: text,
+        warnings,
+        diff: examined.diff(),
+      } as const;
+      return { ...result, apps, kept, version, ...(restores !== undefined && { restores }) };
+    }
+    const { document } = examined;
+    const content = {
+      records,
+      delta,
+      basis,
+      summary,
+      ...(document !== undefined && { document }),
+      ...(guard && examined.changed && { guard }),
+    };
+    try {
+      return { ...(await send(content, attemptKey)), apps, kept, ...(warnings.length > 0 && { warnings }) };
+    } catch (error) {
+      if (!isOvertaken(error) || host.revision === revision) throw error;
+    }
+  }
+  throw new FlotillaError('TOO_MANY', 'the app is being changed by other requests; nothing was changed');
+}
+
+const isOvertaken = (error: unknown): boolean => error instanceof FlotillaError && error.code === 'VERSION_MISMATCH';
+
+function fingerprint({ method, url, query, body }: FastifyRequest): string {
+  const { wait: _wait, timeoutMs: _timeoutMs, ...parameters } = query as AppParameters;
+  return createHash('sha256')
+    .update(JSON.stringify([method, url.split('?')[0], parameters, body]))
+    .digest('hex');
+}
+
+function examine({ context, request }: Exchange, proposal: Proposal | DocumentProposal): Promise<Examined> {
+  const reworded = (locate: (detail: ErrorDetail) => ErrorDetail) => (detail: ErrorDetail) =>
+    locate(rewordMessage(detail));
+  if ('locate' in proposal) return examineDocument(context, request, proposal.document, reworded(proposal.locate));
+  const { targets, delta } = proposal;
+  return examineDelta(context, request, delta, {
+    inDelta: reworded(locator(targets, itemsOfDocument(delta))),
+    inResult: (after) => reworded(locator(targets, itemsOfState(after))),
+  });
+}

@@ -1,0 +1,136 @@
+/** Decides what an app inherits from the resources that already exist for its hosts and names. */
+import { type ErrorDetail, isSame } from '@flotilla/shared';
+import { type App, hasDerivedId, isConditional, namesOf, type Pool } from '@flotilla/shared/apps';
+import { ownerOf, rowsOf } from '../configuration/state/index.ts';
+import type { Batch } from './batch.ts';
+import { positionOn, serverNames } from './certificate-choice.ts';
+import { certificatePath, poolPath } from './file-paths.ts';
+import { poolReferences, routeReferences } from './references.ts';
+import { entryOf, type Origin, poolWithoutStates, readPool, type Site } from './site.ts';
+import { keyOf, type KeyKind, namesIn } from './state/rows.ts';
+import type { Wish } from './target.ts';
+import { DNS_USER, userText } from './uses.ts';
+
+export function hostConflicts(batch: Batch, { app, hosts }: App): ErrorDetail[] {
+  return hosts.flatMap((host, at) => {
+    const key = keyOf('host', host);
+    const owner = batch.outsideOwner(key) ?? batch.listedBy.get(key);
+    const provider = batch.state.appClaims.has(key) ? undefined : batch.providerOf(host);
+    if (owner === app && provider === undefined) return [];
+    const message =
+      owner === app
+        ? `${host} would take the requests of ${provider}; change it there`
+        : `${host} belongs to app ${owner}; to move it, apply both apps at once, or set renamedFrom`;
+    return { path: `hosts[${at}]`, message };
+  });
+}
+
+/** Returns the routes that the app replaces although no app owns them. */
+export const takenOrigins = ({ state, routes }: Batch, { hosts }: App): Origin[] =>
+  hosts.flatMap((host) => (state.appClaims.has(keyOf('host', host)) ? [] : (routes.get(host) ?? [])));
+
+/** Returns the pool that gets the remaining requests of a site, if nothing else uses it. */
+export function inheritedPool(batch: Batch, { app, references }: Wish, taken: readonly Origin[]): string | undefined {
+  const own = new Set([DNS_USER, ...app.hosts.map((host) => keyOf('host', host))]);
+  return taken
+    .flatMap(({ routes }) => routes.find((route) => !isConditional(route))?.pool ?? [])
+    .find(
+      (pool) =>
+        !batch.state.appClaims.has(keyOf('pool', pool)) &&
+        !namesOf(app.pools ?? []).includes(pool) &&
+        // A file that refers to the pool by its name wants it to stay as it is.
+        !references.some(({ list, name }) => list === 'pools' && name === pool) &&
+        batch.uses.ofPool(pool).every((user) => own.has(user)),
+    );
+}
+
+/** Gives each backend without an ID of its own that of a known one with its address, and with it its health and sessions. */
+export function withKnownIds({ state }: Batch, pool: Pool, applied: Site): Pool {
+  if (pool.backends === undefined) return pool;
+  const known = [entryOf(applied.pools, pool.name), readPool(state, pool.name)].flatMap((item) => item?.backends ?? []);
+  const byAddress = Map.groupBy(known, ({ address }) => address.toLowerCase());
+  const used = new Set(pool.backends.map(({ id }) => id));
+  const backends = pool.backends.map((backend) => {
+    const ids = (byAddress.get(backend.address.toLowerCase()) ?? []).map(({ id }) => id);
+    const id = ids.find((other) => !used.has(other));
+    if (id === undefined || !hasDerivedId(backend) || ids[0] === backend.id) return backend;
+    used.add(id);
+    return { ...backend, id };
+  });
+  return { ...pool, backends };
+}
+
+/** Returns the keys of the pools and certificates that may have served only the replaced routes. */
+export function replacedItems({ state, uses }: Batch, app: App, taken: readonly Origin[]): string[] {
+  const pools = taken.flatMap(({ routes }) => routes.flatMap(routeReferences)).filter(({ list }) => list === 'pools');
+  const ofPools = pools.flatMap(({ name }) => {
+    const row = state.pools.get(name);
+    return row === undefined ? [] : poolReferences(row).filter(({ list }) => list === 'certificates');
+  });
+  const presented = taken.flatMap(({ host, listener }) => {
+    const row = state.listeners.get(listener.name);
+    // A certificate with further names is meant for further sites.
+    const isOwn = (name: string): boolean =>
+      serverNames(state.certificates.get(name)).every((item) => app.hosts.includes(item));
+    return uses.choice.named(host).filter((name) => row !== undefined && positionOn(row, name) !== -1 && isOwn(name));
+  });
+  const keys = [
+    ...pools.map(({ name }) => keyOf('pool', name)),
+    ...[...ofPools.map(({ name }) => name), ...presented].map((name) => keyOf('certificate', name)),
+  ];
+  return [...new Set(keys)].filter((key) => !state.appClaims.has(key));
+}
+
+interface Claims {
+  readonly conflicts: readonly ErrorDetail[];
+  /** The items of no app that would be overwritten, such as `pool api`. */
+  readonly takesOver: readonly string[];
+}
+
+/** Checks the names that the app wants to own. `replaced` are the items of the site that it takes over. */
+export function checkClaims(
+  batch: Batch,
+  app: App,
+  site: Site,
+  { keys, replaced }: Record<'keys' | 'replaced', readonly string[]>,
+): Claims {
+  const { state, uses } = batch;
+  const [conflicts, takesOver]: [ErrorDetail[], string[]] = [[], []];
+  const check = (
+    kind: KeyKind,
+    name: string,
+    path: string,
+    inspect: () => { isEqual: boolean; users: readonly string[] } | null,
+  ) => {
+    const key = keyOf(kind, name);
+    const refuse = (reason: string): void =>
+      void conflicts.push({ path, message: `${kind} ${name} ${reason}; use another name` });
+    const [owner, provider] = [batch.outsideOwner(key), ownerOf(state, { kind, name })];
+    if (owner !== undefined) return refuse(`belongs to app ${owner}`);
+    if (provider !== undefined) return refuse(`belongs to ${provider.object} of ${provider.provider}`);
+    const found = state.appClaims.has(key) ? null : inspect();
+    const isOwn = (user: string): boolean =>
+      user === DNS_USER || batch.replaces(user) || keys.includes(user) || replaced.includes(user);
+    const other = found?.users.find((user) => !isOwn(user));
+    if (other !== undefined) return refuse(`is used by ${userText(other)}`);
+    if (found?.isEqual === false && !replaced.includes(key)) takesOver.push(`${kind} ${name}`);
+  };
+  for (const [name, pool] of Object.entries(site.pools))
+    check('pool', name, poolPath(app, name, '.name'), () => {
+      const stored = readPool(state, name);
+      return stored
+        ? { isEqual: isSame(poolWithoutStates(stored), poolWithoutStates(pool)), users: uses.ofPool(name) }
+        : null;
+    });
+  for (const { name, certPem = '' } of app.certificates ?? [])
+    check('certificate', name, certificatePath(app, name, '.name'), () => {
+      const stored = rowsOf(state, 'certificates').get(name);
+      const isEqual = stored?.certPem === certPem && isSame(stored.acme, entryOf(site.certificates, name)?.acme);
+      return stored
+        ? { isEqual, users: [...uses.ofCertificate(name), ...(isEqual ? [] : uses.ofDefault(name))] }
+        : null;
+    });
+  for (const name of namesIn(keys, 'listener'))
+    check('listener', name, 'listener', () => (state.listeners.has(name) ? { isEqual: false, users: [] } : null));
+  return { conflicts, takesOver };
+}

@@ -1,0 +1,135 @@
+/** Finds what uses a pool or a certificate. Users are keys such as `host/shop.example.com` and `listener/db`. */
+import type { StoredListener } from '@flotilla/shared';
+import { servesHttp, siteOf } from '@flotilla/shared/apps';
+import { poolOfRecord } from '@flotilla/shared/schema';
+import type { ReadonlyState } from '../../state-machine/index.ts';
+import { ownerOf, steeringOf, type StoredRoute } from '../configuration/state/index.ts';
+import { type CertificateChoice, positionOn, serverNames, wildcardOf } from './certificate-choice.ts';
+import {
+  certificateReferences,
+  listenerReferences,
+  poolReferences,
+  type Reference,
+  routeReferences,
+} from './references.ts';
+import { keyOf } from './state/rows.ts';
+
+/** The user that stands for a record of `steering.dns`. */
+export const DNS_USER = 'DNS/record';
+
+export const userText = (user: string): string =>
+  user === 'host/*' ? 'a route for all hosts' : user.replace('/', ' ');
+
+/** Scanning for one name is much faster than building an index, which only a change of many apps needs. */
+const SCANS_MAX_COUNT = 8;
+
+export class Uses {
+  readonly choice: CertificateChoice;
+  readonly #state: ReadonlyState;
+  readonly #hosts = new Map<string, ReadonlySet<string>>();
+  readonly #byWildcard = new Map<string, ReadonlyMap<string, readonly string[]>>();
+  #ofPools: ReadonlyMap<string, readonly string[]> | undefined;
+  #ofCertificates: ReadonlyMap<string, readonly string[]> | undefined;
+  #scansCount = 0;
+
+  constructor(state: ReadonlyState, choice: CertificateChoice) {
+    this.#state = state;
+    this.choice = choice;
+  }
+
+  ofPool(name: string): readonly string[] {
+    const mayUse = ({ pool, split, filters }: StoredRoute): boolean =>
+      pool === name || split.length > 0 || filters !== undefined;
+    if (this.#scansCount++ < SCANS_MAX_COUNT) return this.#poolUsers(mayUse).get(name) ?? [];
+    return (this.#ofPools ??= this.#poolUsers(() => true)).get(name) ?? [];
+  }
+
+  #poolUsers(mayUse: (route: StoredRoute) => boolean): Map<string, string[]> {
+    const users = new Map<string, string[]>();
+    const add = (references: readonly Reference[], user: string): void => {
+      for (const { list, name } of references) if (list === 'pools') users.getOrInsert(name, []).push(user);
+    };
+    for (const [name, row] of this.#state.listeners.entries()) {
+      add(listenerReferences(row), keyOf('listener', name));
+      for (const route of row.routes.filter(mayUse)) {
+        const host = servesHttp(row) ? siteOf(route) : '';
+        add(routeReferences(route), host === '' ? keyOf('listener', name) : keyOf('host', host));
+      }
+    }
+    for (const [name, { route }] of this.#state.providedRoutes.entries())
+      if (mayUse(route)) add(routeReferences(route), `route/${name}`);
+    for (const { records } of steeringOf(this.#state).dns?.zones ?? [])
+      for (const record of records) users.getOrInsert(poolOfRecord(record) ?? '', []).push(DNS_USER);
+    return users;
+  }
+
+  /** Returns the items that name the certificate, and the hosts that get it by their name, now or once all are issued. */
+  ofCertificate(name: string): string[] {
+    const hosts = this.#presenting(name).flatMap((listener) => {
+      const mapped = Object.entries(listener.tls?.certificateByName ?? {}).flatMap(([host, item]) =>
+        item === name ? host : [],
+      );
+      return this.hostsNamed(listener.name, [...serverNames(this.#state.certificates.get(name)), ...mapped]).filter(
+        (host) => [true, false].some((isNow) => this.choice.chosen(listener.name, host, isNow) === name),
+      );
+    });
+    return [
+      ...((this.#ofCertificates ??= this.#certificateUsers()).get(name) ?? []),
+      ...hosts.map((host) => keyOf('host', host)),
+    ];
+  }
+
+  /** Returns the hosts that get the certificate because it is the default of their listener. */
+  ofDefault(name: string): string[] {
+    return this.#presenting(name)
+      .filter((listener) => positionOn(listener, name) === 0)
+      .flatMap((listener) =>
+        [...this.hostsOn(listener.name)].filter((host) => this.choice.chosen(listener.name, host) === null),
+      )
+      .map((host) => keyOf('host', host));
+  }
+
+  #presenting(name: string): StoredListener[] {
+    return Array.from(this.#state.listeners.entries(), ([, row]) => row).filter((row) => positionOn(row, name) !== -1);
+  }
+
+  #certificateUsers(): Map<string, string[]> {
+    const state = this.#state;
+    const users = new Map<string, string[]>();
+    const add = (references: readonly Reference[], user: string): void => {
+      for (const { list, name } of references) if (list === 'certificates') users.getOrInsert(name, []).push(user);
+    };
+    for (const [name, row] of state.listeners.entries()) {
+      add(listenerReferences(row), keyOf('listener', name));
+      if (servesHttp(row) && ownerOf(state, { kind: 'listener', name }) === undefined) continue;
+      for (const item of row.tls?.certificates ?? []) users.getOrInsert(item, []).push(keyOf('listener', name));
+    }
+    for (const [name, row] of state.pools.entries())
+      if (row.upstream.tls || row.health.tlsOptions) add(poolReferences(row), keyOf('pool', name));
+    for (const [name, row] of state.certificates.entries())
+      if (row.acme?.ca) add(certificateReferences(row), keyOf('certificate', name));
+    return users;
+  }
+
+  /** Returns the hosts that have routes on a listener, including wildcards, `*` and those of providers. */
+  hostsOn(listener: string): ReadonlySet<string> {
+    return this.#hosts.getOrInsertComputed(listener, () => {
+      const hosts = new Set(this.#state.listeners.get(listener)?.routes.map(siteOf));
+      for (const [, row] of this.#state.providedRoutes.entries())
+        if (row.listener === listener) hosts.add(siteOf(row.route));
+      hosts.delete('');
+      return hosts;
+    });
+  }
+
+  /** Returns the hosts of a listener for which a certificate with these server names is valid. */
+  hostsNamed(listener: string, names: readonly string[]): string[] {
+    const hosts = this.hostsOn(listener);
+    const grouped = () => this.#byWildcard.getOrInsertComputed(listener, () => Map.groupBy(hosts, wildcardOf));
+    return [
+      ...new Set(
+        names.flatMap((name) => (name.startsWith('*') ? (grouped().get(name) ?? []) : hosts.has(name) ? name : [])),
+      ),
+    ];
+  }
+}

@@ -1,0 +1,105 @@
+/** Describes apps for the API. Everything but their versions is derived from the live resources. */
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { type AppDetail, type AppSummary, isInService } from '@flotilla/shared';
+import { backendKey, type ReadonlyState } from '../../state-machine/index.ts';
+import { byCodeUnit } from '../../state/table.ts';
+import { backendIds } from '../configuration/state/index.ts';
+import { isListedAnywhere } from './certificate-choice.ts';
+import { type NodePorts, urlOf } from './client-ports.ts';
+import { editsOf } from './edits.ts';
+import { isClosed } from './maintenance.ts';
+import { type LiveRoutes, readRoutes, withoutStates } from './site.ts';
+import { currentVersion, liveApps, namesIn } from './state/rows.ts';
+import type { AppRow } from './state/tables.ts';
+import { appOf, existingApp, readLiveApp, versionOfApps } from './versions.ts';
+
+/** How long a list of apps may keep the control thread from other work. */
+const SLICE_MS = 20;
+
+/** Comparing an app with its resources takes most of the time of a list, and rows are immutable. */
+const comparisons = new WeakMap<AppRow, { readonly inputs: readonly unknown[]; readonly isEdited: boolean }>();
+
+function liveEdits(state: ReadonlyState, routes: LiveRoutes, row: AppRow) {
+  const { current, site } = readLiveApp(state, routes, row);
+  // The certificates of the version before a rollback are only read to detect what a file would undo.
+  const certificates = Object.fromEntries(
+    Object.entries(site.certificates).filter(([name]) => Object.hasOwn(current.certificates, name)),
+  );
+  return editsOf(withoutStates(current), { ...site, certificates });
+}
+
+function isEdited(state: ReadonlyState, routes: LiveRoutes, row: AppRow): boolean {
+  const { owns } = row;
+  const pools = namesIn(owns, 'pool').flatMap((name) => state.pools.get(name) ?? []);
+  const inputs = [
+    ...namesIn(owns, 'host')
+      .flatMap((host) => routes.get(host) ?? [])
+      .flatMap(({ listener, routes: own }) => [listener.port, listener.protocol, ...own]),
+    ...pools.flatMap((pool) => [
+      pool,
+      ...pool.backends.map((id) => state.backends.get(backendKey(pool.name, id))?.config),
+    ]),
+    ...namesIn(owns, 'certificate').flatMap((name) => [state.certificates.get(name), isListedAnywhere(state, name)]),
+    ...namesIn(owns, 'listener').map((name) => state.listeners.get(name)),
+  ];
+  const known = comparisons.get(row);
+  if (known?.inputs.length === inputs.length && known.inputs.every((input, at) => input === inputs[at]))
+    return known.isEdited;
+  const comparison = { inputs, isEdited: liveEdits(state, routes, row).length > 0 };
+  comparisons.set(row, comparison);
+  return comparison.isEdited;
+}
+
+function summaryOf(state: ReadonlyState, routes: LiveRoutes, row: AppRow, node: NodePorts): AppSummary {
+  const version = currentVersion(row);
+  const { revision, at, author } = version;
+  const owned = namesIn(row.owns, 'host');
+  const hosts = [...new Set([...appOf(version).hosts.filter((host) => owned.includes(host)), ...owned])];
+  const pools = namesIn(row.owns, 'pool').flatMap((name) => state.pools.get(name) ?? []);
+  const keys = pools.flatMap((pool) => backendIds(state, pool).map((id) => backendKey(pool.name, id)));
+  const isUp = (key: string): boolean => {
+    const config = state.backends.get(key)?.config;
+    return (
+      config !== undefined &&
+      isInService(config) &&
+      ['up', 'unknown'].includes(state.verdicts.get(key)?.verdict ?? 'unknown')
+    );
+  };
+  return {
+    name: row.name,
+    hosts: hosts.map((host) => ({ host, url: urlOf(node, routes.get(host) ?? []) })),
+    pools: pools.map(({ name }) => name),
+    backends: { up: keys.filter(isUp).length, total: keys.length },
+    isInMaintenance: isClosed(hosts.flatMap((host) => routes.get(host) ?? []).flatMap((origin) => origin.routes)),
+    isEdited: isEdited(state, routes, row),
+    ...{ revision, at, author },
+  };
+}
+
+export async function listApps(state: ReadonlyState, node: NodePorts): Promise<AppSummary[]> {
+  const rows = liveApps(state).sort((a, b) => byCodeUnit(a.name, b.name));
+  const routes = readRoutes(state, new Set(rows.flatMap(({ owns }) => namesIn(owns, 'host'))));
+  const items: AppSummary[] = [];
+  let sliceEndMs = performance.now() + SLICE_MS;
+  for (const row of rows) {
+    items.push(summaryOf(state, routes, row, node));
+    if (performance.now() < sliceEndMs) continue;
+    await nextTurn();
+    sliceEndMs = performance.now() + SLICE_MS;
+  }
+  return items;
+}
+
+export function describeApp(state: ReadonlyState, name: string, node: NodePorts): AppDetail {
+  const row = existingApp(state, name);
+  const routes = readRoutes(state, new Set(namesIn(row.owns, 'host')));
+  const app = appOf(currentVersion(row));
+  const accepted = row.versions.filter(({ undoneRevision }) => undoneRevision === undefined);
+  return {
+    ...summaryOf(state, routes, row, node),
+    app: { ...app },
+    edits: liveEdits(state, routes, row),
+    versions: accepted.map(({ revision, at, author }) => ({ revision, at, author })),
+    version: versionOfApps(state, routes, [app]),
+  };
+}

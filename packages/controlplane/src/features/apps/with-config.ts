@@ -1,0 +1,122 @@
+/** Applies apps together with the rest of the configuration, which is valid only once they are placed in it. */
+import { type Config, type ErrorDetail, FlotillaError, rewordMessage } from '@flotilla/shared';
+import { servesHttp, siteOf } from '@flotilla/shared/apps';
+import { ConfigSchema, KEPT_KEY, NEWEST_LEVEL, validateConfig } from '@flotilla/shared/schema';
+import { omitDefaults } from '@flotilla/shared/yaml';
+import type { ReadonlyState } from '../../state-machine/index.ts';
+import { ALL_KEPT, findContentErrors } from '../configuration/index.ts';
+import { keptValues, planDocument, readList, stateAfter } from '../configuration/state/index.ts';
+import { refuseConflicts } from './batch.ts';
+import { keepApps, originalPaths } from './keep-apps.ts';
+import { previewDelta } from './leftovers.ts';
+import { itemsOfDocument, locator } from './locate.ts';
+import { within } from './parse.ts';
+import { type Proposal, proposeApps } from './proposal.ts';
+import { readRoutes } from './site.ts';
+import { keyOf, liveApp, liveApps, namesIn } from './state/rows.ts';
+import type { Options, Wish } from './target.ts';
+import { versionOfApps } from './versions.ts';
+
+export interface DocumentProposal extends Proposal {
+  /** Translates paths in `document` to those of the request. */
+  readonly locate: (detail: ErrorDetail) => ErrorDetail;
+}
+
+const inConfig = within('config');
+
+function invalidDocument(errors: readonly ErrorDetail[]): FlotillaError {
+  const message = `the configuration has ${errors.length} error${errors.length === 1 ? '' : 's'}`;
+  return new FlotillaError('INVALID_CONFIG', message, { details: errors.map(rewordMessage).map(inConfig) });
+}
+
+/** Runs a step whose errors have paths in the configuration. */
+export function inConfigPaths<T>(step: () => T): T {
+  try {
+    return step();
+  } catch (error) {
+    if (!(error instanceof FlotillaError)) throw error;
+    throw new FlotillaError(error.code, error.message, { hint: error.hint, details: error.details.map(inConfig) });
+  }
+}
+
+function shape(document: unknown, keys = ALL_KEPT): Config {
+  const shaped = validateConfig(document, keys, NEWEST_LEVEL, { checksRelations: false });
+  if (!shaped.ok) throw invalidDocument(shaped.errors);
+  return shaped.config;
+}
+
+/** `config` must be canonical, and its secrets encrypted. */
+export function proposeWithConfig(
+  state: ReadonlyState,
+  wishes: readonly Wish[],
+  config: object,
+  options: Options,
+): DocumentProposal {
+  const content = findContentErrors({ kind: 'document', value: config });
+  if (content.length > 0) throw invalidDocument(content);
+  const hosts = new Map(
+    wishes.flatMap(({ app }) =>
+      [...app.hosts, ...namesIn(liveApp(state, app.app)?.owns ?? [], 'host')].map((host) => [host, app.app] as const),
+    ),
+  );
+  const own = shape(config);
+  refuseConflicts(routesOfApps(own, hosts));
+  const newHosts = [...hosts.keys()].filter((host) => !state.appClaims.has(keyOf('host', host)));
+  const kept = inConfigPaths(() => keepApps(state, config, newHosts));
+  const base = stateAfter(state, planDocument(state, shape(kept.document, keptValues(state))));
+  const proposal = proposeApps(base, wishes, options);
+  const { after } = previewDelta(base, proposal.delta);
+  const removed = new Set(
+    Object.entries(proposal.delta.removed).flatMap(([list, names]) => names.map((name) => `${list}.${name}`)),
+  );
+  // What the configuration itself defines stays, even if no app needs it any more.
+  const isDeclared = (list: 'listeners' | 'pools' | 'certificates', name: string): boolean =>
+    own[list].some((item) => item.name === name);
+  const spared = (list: 'listeners' | 'pools' | 'certificates') =>
+    proposal.delta.removed[list].filter((name) => !isDeclared(list, name));
+  const delta = {
+    ...proposal.delta,
+    removed: { listeners: spared('listeners'), pools: spared('pools'), certificates: spared('certificates') },
+  };
+  const result = removed.size === 0 ? after : previewDelta(base, delta).after;
+  const certificates = readList(result, 'certificates').map((item) =>
+    item.keyPem !== '' && item.keyPem === state.certificates.get(item.name)?.keyPem
+      ? { ...item, keyPem: KEPT_KEY }
+      : item,
+  );
+  const lists = { listeners: readList(result, 'listeners'), pools: readList(result, 'pools'), certificates };
+  const document = {
+    ...(kept.document as object),
+    listeners: [],
+    pools: [],
+    certificates: [],
+    ...(omitDefaults(ConfigSchema, lists) as object),
+  };
+  const mentioned = new Set(own.listeners.flatMap(({ routes }) => routes.map(siteOf)));
+  const inserted = [...hosts.keys(), ...liveApps(state).flatMap(({ owns }) => namesIn(owns, 'host'))].filter(
+    (host) => !mentioned.has(host),
+  );
+  const original = originalPaths(state, config, document, new Set(inserted));
+  const names = new Set(wishes.map(({ app }) => `apps.${app.app}`));
+  return {
+    ...{ ...proposal, document, delta: { ...delta, listeners: [], pools: [], certificates: [] } },
+    kept: [...proposal.kept, ...kept.kept.filter((path) => !names.has(path) && !removed.has(path))],
+    version: () =>
+      versionOfApps(
+        state,
+        readRoutes(state, new Set(hosts.keys())),
+        wishes.map(({ app }) => app),
+      ),
+    locate: locator(proposal.targets, itemsOfDocument(document), (detail) => inConfig(original(detail))),
+  };
+}
+
+function routesOfApps({ listeners }: Config, apps: ReadonlyMap<string, string>): ErrorDetail[] {
+  return listeners.flatMap((listener, at) =>
+    (servesHttp(listener) ? listener.routes : []).flatMap((route, index) => {
+      const app = apps.get(siteOf(route));
+      const message = `${siteOf(route)} belongs to app ${app}; move the route into its file`;
+      return app === undefined ? [] : { path: `config.listeners[${at}].routes[${index}]`, message };
+    }),
+  );
+}

@@ -1,0 +1,54 @@
+/** The parameter `keep`, with which a whole document leaves operational values and apps as they are. */
+import type { ErrorDetail } from '@flotilla/shared';
+import Type from 'typebox';
+import type { Keyring } from '../../secrets/keyring.ts';
+import type { ReadonlyState } from '../../state-machine/index.ts';
+import { intentOf } from './intent.ts';
+import type { Kept } from './state/commands.ts';
+import { keepCurrent } from './state/keep-current.ts';
+
+export interface KeptApps {
+  /** The document with the resources of the apps that it does not mention. */
+  readonly document: unknown;
+  readonly kept: readonly string[];
+  /** See `ConfigReplace.ifApps`. */
+  readonly ifApps: string;
+  /** Translates a path in `document` to one in the original. */
+  readonly locate: (detail: ErrorDetail) => ErrorDetail;
+}
+
+export type KeepApps = (state: ReadonlyState, document: unknown) => KeptApps;
+
+declare module '../../node/feature-hooks.ts' {
+  interface FeatureHooks {
+    readonly loadAppKeeper?: () => Promise<KeepApps>;
+  }
+}
+
+export const KEEP_PARAMETERS = {
+  keep: Type.Optional(
+    Type.String({
+      pattern: '^(certificates|states|apps)(,(certificates|states|apps)){0,2}$',
+      description:
+        'Current values to keep unless the document explicitly changes them: renewed `certificates` (including rotated secrets), `states` of backends, and the `apps` for whose hosts it has no route. A dry run lists them in `kept`.',
+    }),
+  ),
+  base: Type.Optional(
+    Type.Integer({
+      minimum: 0,
+      description: 'For `keep`: the revision that the document is based on. Only differences from it count as changes.',
+    }),
+  ),
+};
+
+export const keptValuesIn = (keep: string): Kept[] => keep.split(',').filter((item) => item !== 'apps') as Kept[];
+
+/** Substitutes the current certificates and states that `keep` names. */
+export function keepCurrentValues<T>(
+  state: ReadonlyState,
+  document: T,
+  { keep, base, keyring }: { keep: string | undefined; base: number | undefined; keyring: Keyring },
+): { readonly document: T; readonly kept: readonly string[] } {
+  if (keep === undefined) return { document, kept: [] };
+  return keepCurrent(state, document, { keep: keptValuesIn(keep), intent: intentOf(state, base, keyring) });
+}
