@@ -18,10 +18,10 @@ type Ports = [number, number, number, number, number, number, number];
 const [web, secure, first, second, tlsBackend, unused, api] = (await freePorts(7)) as Ports;
 const directory = mkdtempSync(join(tmpdir(), 'flotilla-first-site-'));
 const call = apiOf(`http://127.0.0.1:${api}`);
-const cli = (...args: string[]) => flotilla(args, { env: { FLOTILLA_SERVER: `127.0.0.1:${api}` } });
 /** Names a directory of its own, so that no mistake can reach a public CA. */
-const expose = (...args: string[]) =>
-  cli('expose', '--http-port', `${web}`, '--acme-directory', `https://127.0.0.1:${unused}/`, ...args);
+const env = { FLOTILLA_SERVER: `127.0.0.1:${api}`, FLOTILLA_ACME_DIRECTORY: `https://127.0.0.1:${unused}/` };
+const cli = (...args: string[]) => flotilla(args, { env });
+const expose = (...args: string[]) => cli('expose', '--http-port', `${web}`, ...args);
 
 /** Like many applications, the backends have no page at `/`. The second one also requires its name. */
 function respond(id: string, rootStatus: number) {
@@ -98,20 +98,22 @@ async function exposeSite(): Promise<void> {
   ]);
   expect([(await get('wiki.test')).text, (await get('other.test')).text]).toEqual(['second http', 'first http']);
   await proxy!.waitForOutput(`backend localhost:${second} is up`);
-  expect(JSON.parse((await expose(...args, '--output', 'json')).stdout)).toMatchObject({
-    changed: false,
-    problems: [],
-  });
+  const repeated = await expose(...args, '--https-port', '8443', '--output', 'json');
+  expect(JSON.parse(repeated.stdout)).toMatchObject({ changed: false, problems: [] });
+  expect(repeated.stderr.match(/--\S+ has no effect/g)).toEqual(['--https-port has no effect']);
 }
 
-/** Keeps both sites if two commands run at once, and serves one whose health check fails. */
+/** Keeps both sites if two commands run at once, and fails for the one that leaves the default pool for a failing check. */
 async function exposeTwoAtOnce(): Promise<void> {
   const results = await Promise.all(
     ['a.test', 'b.internal'].map((name) => expose(name, '--to', `127.0.0.1:${second}`)),
   );
   expect(results.map(({ code, stderr }) => [code, stderr])).toEqual([
     [0, ''],
-    [0, expect.stringMatching(/^warning: no backend of pool b-internal is up.*\n$/)],
+    [
+      1,
+      expect.stringMatching(/^warning: no backend of pool b-internal is up.*\n.*sends b.internal to other.*rollback/s),
+    ],
   ]);
   await call('PATCH', '/v1/pools/b-internal', { body: { health: { unhealthyAfter: 1, intervalMs: 2_000 } } });
   await proxy!.waitForOutput(`backend 127.0.0.1:${second} is down`);

@@ -32,7 +32,6 @@ export const FEATURE_LEVELS = [
       'cli/src/commands/inspect/watch.ts',
       'cli/src/commands/operations/operate.ts',
       'cli/src/document/revision-line.ts',
-      'cli/src/expose/document.ts',
       'cli/src/output/pools-down.ts',
       'controlplane/src/features/configuration/resource-routes.ts',
       'controlplane/src/rpc/delegated-call.ts',

@@ -1,6 +1,6 @@
 /** Tests the parsers for the arguments of `proxy` and `expose`. */
 import { expect, it } from 'vitest';
-import { collectTargets, isPublicName, parseListen, parseSiteName } from './arguments.ts';
+import { collectTargets, parseListen, parseSiteName } from './arguments.ts';
 
 it.each([
   ['10.0.0.21:3000', null, '10.0.0.21', 3000],
@@ -55,12 +55,4 @@ it('normalizes site names and rejects URLs', () => {
   expect(names).toEqual(['shop.example.com', 'xn--bcher-kva.example', '*.example.com', '10.0.0.1', '[fd00::1]']);
   for (const text of ['https://shop.example.com', 'shop.example.com:8443', 'a b', '*', 'a.*.com', '', '10.1'])
     expect(() => parseSiteName(text), text).toThrow('shop.example.com');
-});
-
-it('treats reserved names, single labels and addresses as not public', () => {
-  const hidden =
-    'localhost app.localhost a.test *.a.test db.internal nas.local nas.home.arpa wiki *.com 10.0.0.1 [::1]';
-  expect(hidden.split(' ').filter(isPublicName)).toEqual([]);
-  const visible = ['shop.example.com', '*.example.com', 'test.com', 'internal.example.org', 'a.latest'];
-  expect(visible.filter(isPublicName)).toEqual(visible);
 });

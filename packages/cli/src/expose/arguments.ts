@@ -1,9 +1,8 @@
 /** Parses the addresses and names that `proxy` and `expose` take. Errors are usage errors of commander. */
-import { isIP } from 'node:net';
 import { InvalidArgumentError } from 'commander';
 import {
   canonicalIp,
-  formatHost,
+  canonicalHost,
   type HostPort,
   isHostName,
   isSocketAddress,
@@ -19,11 +18,6 @@ export interface Target extends HostPort {
 
 const HAS_SCHEME = /^[a-z][a-z0-9+.-]*:\/\//i;
 const TARGET_FORMS = 'must be HOST:PORT, :PORT, unix:PATH or a URL such as https://10.0.0.21:3443';
-
-/** Top-level domains that are reserved (RFC 2606, 6761, 6762, 7686, 9476) or customary in private networks. */
-const PRIVATE_DOMAINS = new Set(
-  'localhost test example invalid local internal arpa onion alt localdomain lan home corp intranet private'.split(' '),
-);
 
 /** Adds the backends of one `--to`, which may be a comma-separated list, to those of the previous ones. */
 export function collectTargets(text: string, previous: readonly Target[] = []): Target[] {
@@ -78,24 +72,12 @@ export function parseListen(text: string): HostPort {
   return { host, port: address.port };
 }
 
-/** Returns the name as routes match it: in lower case and Punycode, without a final dot. IPv6 has brackets. */
 export function parseSiteName(text: string): string {
-  const ip = canonicalIp(text.replace(/^\[(.*)\]$/, '$1'));
-  if (ip !== null) return formatHost(ip);
-  if (/[:/@?#\\]/.test(text))
-    throw new InvalidArgumentError(
-      'must be only a name, such as shop.example.com; see --plain-http, --http-port and --https-port',
-    );
-  const wildcard = text.startsWith('*.') ? '*.' : '';
-  const name = URL.parse(`http://${text.slice(wildcard.length)}`)?.hostname.replace(/\.$/, '') ?? '';
-  if (!isHostName(name)) throw new InvalidArgumentError('must be a host name, such as shop.example.com');
-  return wildcard + name;
-}
-
-export const isAddress = (host: string): boolean => host.startsWith('[') || isIP(host) !== 0;
-
-/** Whether a public CA could issue a certificate for the name. */
-export function isPublicName(name: string): boolean {
-  const labels = name.replace(/^\*\./, '').split('.');
-  return !isAddress(name) && labels.length > 1 && !PRIVATE_DOMAINS.has(labels.at(-1) ?? '');
+  const host = canonicalHost(text);
+  if (host !== null) return host;
+  throw new InvalidArgumentError(
+    /[:/@?#\\]/.test(text)
+      ? 'must be only a name, such as shop.example.com; see --plain-http, --http-port and --https-port'
+      : 'must be a host name, such as shop.example.com',
+  );
 }

@@ -1,8 +1,8 @@
 /** Tests the port that `expose` chooses on a node with published ports. */
+import type { Document } from '@flotilla/shared/apps';
 import { expect, it } from 'vitest';
 import { collectTargets } from './arguments.ts';
 import { defaultHttpPort } from './client-ports.ts';
-import type { Document } from './document.ts';
 import { exposeSite } from './site.ts';
 
 const expose = (document: Document, host: string, httpPort: number): Document =>

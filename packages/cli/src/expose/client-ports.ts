@@ -1,9 +1,10 @@
 /** Maps the ports of listeners to those that clients use, which differ in a container and with a port offset. */
 import { EXIT, type NodeStatus } from '@flotilla/shared';
+import { DEFAULT_PORTS, type Document } from '@flotilla/shared/apps';
 import { CliError } from '../cli-error.ts';
-import type { Document } from './document.ts';
-import { siteRoute } from './routes.ts';
-import { DEFAULT_PORTS, type Site, type SiteEdit } from './site.ts';
+import type { Site } from './place-site.ts';
+import { mainRouteOf } from './running-site.ts';
+import type { SiteEdit } from './site.ts';
 
 export type NodePorts = Pick<NodeStatus['node'], 'id' | 'portOffset' | 'publishedPorts'>;
 
@@ -18,7 +19,7 @@ export function defaultHttpPort(node: NodePorts, { listeners }: Document, host: 
   if (clientPort(node, DEFAULT_PORTS.http) !== null) return DEFAULT_PORTS.http;
   const reachable = listeners.filter(({ protocol, port }) => protocol === 'http' && clientPort(node, port) !== null);
   const candidates = [...reachable, ...listeners.filter(({ port }) => port === DEFAULT_PORTS.http)];
-  return (candidates.find(({ routes }) => siteRoute(routes, host)) ?? reachable[0])?.port ?? DEFAULT_PORTS.http;
+  return (candidates.find((listener) => mainRouteOf(listener, host)) ?? reachable[0])?.port ?? DEFAULT_PORTS.http;
 }
 
 /** Clients of a published HTTP port must be redirected to a port of the host, not to one of the container. */

@@ -1,8 +1,8 @@
 /** Reads the configuration of a cluster, edits it, and writes it back only if it has not changed in the meantime. */
 import type { DryRunResponse } from '@flotilla/shared';
+import type { Document } from '@flotilla/shared/apps';
 import { type ApiClient, ApiError, joinQueries } from '../client/index.ts';
 import { whenWritten } from '../guards/index.ts';
-import type { Document } from './document.ts';
 import type { Edit } from './site.ts';
 
 /** After a concurrent change, the edit is computed again from the new revision. */

@@ -54,8 +54,8 @@ export function registerExpose(program: Command): void {
     withGuardOptions(command)
       .action(async (host: string, options: ExposeOptions, self: Command) => {
         const { runExpose } = await import('./run-expose.ts');
-        const hasHttpPort = self.getOptionValueSource('httpPort') !== 'default';
-        await runExpose(apiContext(self), host, { ...options, hasHttpPort });
+        const given = self.options.filter((option) => self.getOptionValueSource(option.attributeName()) === 'cli');
+        await runExpose(apiContext(self), host, { ...options, typed: given.flatMap(({ long }) => long ?? []) });
       })
       .addHelpText(
         'after',

@@ -1,9 +1,9 @@
 /** Reports on the order of a site's certificate until it is issued, has failed, or the time is over. */
 import { type AcmeCertificate, oneLine } from '@flotilla/shared';
+import type { Document } from '@flotilla/shared/apps';
 import { type ApiClient, isTransient, LOCAL_READ } from '../client/index.ts';
 import { FLOTILLA } from '../invocation.ts';
 import { Deadline, NotYet, waitFor } from '../wait.ts';
-import type { Document } from './document.ts';
 
 const POLL_MS = 250;
 

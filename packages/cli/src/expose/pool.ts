@@ -1,7 +1,7 @@
-/** Creates or updates the pool of a site from the `--to` arguments. */
+/** Applies the backend options to a pool. `expandApp` then fills in the fields that this leaves out. */
 import { formatBackendAddress, isSocketAddress } from '@flotilla/shared';
-import { isAddress, type Target } from './arguments.ts';
-import { freeName, type Pool } from './document.ts';
+import { freeName, isAddress, type Pool } from '@flotilla/shared/apps';
+import type { Target } from './arguments.ts';
 
 export interface Backends {
   readonly to: readonly Target[];
@@ -11,53 +11,61 @@ export interface Backends {
   readonly skipVerify?: boolean;
 }
 
-/** Statuses with which a working server responds to `GET /` if it has no such page, or wants a login, a name or TLS. */
-const ALIVE_STATUSES = [200, 204, 301, 302, 303, 307, 308, 400, 401, 403, 404, 405, 406, 410, 421, 426, 429];
-
-/** `site` is the host pattern of the site, or null if it serves all hosts. */
-export function newPool(name: string, site: string | null): Pool {
-  const health = { path: '/', host: exactName(site), expectStatus: ALIVE_STATUSES };
-  // The check is a guess. If it is wrong for a server, all backends are down, and requests must still get through.
-  return { name, health, failOpen: true, backends: [] };
-}
+/** Even a check with a given path is a guess, because it is all that the command line can express. */
+export const newPool = (name: string): Pool => ({ name, failOpen: true });
 
 /** Backends that stay keep their id, weight and state, so their sessions and verdicts survive. */
-export function withBackends(pool: Pool, { to, healthPath, skipVerify }: Backends, site: string | null): Pool {
-  const addresses = to.map(formatBackendAddress);
-  const staying = pool.backends.filter(({ address }) => addresses.includes(comparable(address)));
+export function withBackends(pool: Pool, options: Backends): Pool {
+  const { backends: previous = [], upstream } = pool;
+  const addresses = options.to.map(formatBackendAddress);
+  const staying = previous.filter(({ address }) => addresses.includes(comparable(address)));
   const backends = [...staying];
   for (const address of addresses) {
     if (staying.some((backend) => comparable(backend.address) === address)) continue;
-    const taken = [...pool.backends, ...backends].map(({ id }) => id);
+    const taken = [...previous, ...backends].map(({ id }) => id);
     backends.push({ id: freeName(address.toLowerCase(), taken), address });
   }
-  const current = pool.upstream?.tls ?? null;
-  let tls: typeof current = null;
-  if (to.some(({ scheme }) => scheme === 'https')) {
-    // SNI cannot be an address, and a server with several sites needs it to select the certificate.
-    const serverName = to.every(({ host }) => isAddress(host)) ? exactName(site) : null;
-    const isUnchanged = current !== null && staying.length > 0;
-    tls = { ...current, ...(isUnchanged ? {} : { serverName }), verify: skipVerify !== true };
-  } else if (staying.length > 0 && to.every(({ scheme }) => scheme === null)) {
-    // HOST:PORT does not specify a scheme, so TLS that was configured for these backends stays.
-    tls = current;
-  }
+  const current = upstream?.tls ?? null;
+  const tls = tlsFor(options, current, staying.length > 0);
   return {
-    ...pool,
-    ...(healthPath === undefined || healthPath === strictPathOf(pool)
-      ? {}
-      : { health: { ...pool.health, protocol: 'http', path: healthPath, expectStatus: [200, 204] } }),
-    ...(tls === current ? {} : { upstream: { ...pool.upstream, tls } }),
+    ...withPath(pool, options.healthPath),
+    ...(tls !== current && { upstream: { ...upstream, tls } }),
     backends,
   };
 }
 
-const comparable = (address: string): string => (isSocketAddress(address) ? address : address.toLowerCase());
+type Tls = NonNullable<NonNullable<Pool['upstream']>['tls']>;
 
-/** The path of an HTTP check, unless the check accepts missing pages. */
-function strictPathOf({ health }: Pool): string | undefined {
-  return health?.protocol === 'http' && health.expectStatus?.includes(404) !== true ? health.path : undefined;
+function tlsFor({ to, skipVerify = false }: Backends, current: Tls | null, keepsServers: boolean): Tls | null {
+  if (to.some(({ scheme }) => scheme === 'https')) {
+    const { serverName: _serverName, ...anyServer } = current ?? {};
+    const named = to.every(({ host }) => isAddress(host)) ? anyServer : { ...anyServer, serverName: null };
+    return { ...(keepsServers && current !== null ? current : named), verify: !skipVerify };
+  }
+  // HOST:PORT does not specify a scheme, so TLS that was configured for these backends stays.
+  if (current === null || !keepsServers || to.some(({ scheme }) => scheme !== null)) return null;
+  return skipVerify ? { ...current, verify: false } : current;
 }
 
-export const exactName = (site: string | null): string | null =>
-  site === null || site.startsWith('*.') || isAddress(site) ? null : site;
+function withPath(pool: Pool, path: string | undefined): Pool {
+  const { expectStatus, ...health } = pool.health ?? {};
+  const isStrict = health.protocol === 'http' && expectStatus?.includes(404) !== true;
+  if (path === undefined || (isStrict && health.path === path)) return pool;
+  return { ...pool, health: { ...health, protocol: 'http', path } };
+}
+
+const comparable = (address: string): string => (isSocketAddress(address) ? address : address.toLowerCase());
+
+/**
+ * Removes what the check has taken from a site, so that `expandApp` derives it again. A check for another host than
+ * `hosts` was written by hand, and stays. `staleHeaders` are lines in lower case, such as `x-forwarded-proto: http`.
+ */
+export function withoutSiteCheck(pool: Pool, hosts: readonly (string | null)[], staleHeaders: readonly string[]): Pool {
+  const { host = null, headers = {}, ...health } = pool.health ?? {};
+  if (pool.health === undefined || health.port || (health.protocol ?? 'http') !== 'http' || !hosts.includes(host))
+    return pool;
+  const kept = Object.entries(headers).filter(
+    ([name, value]) => !staleHeaders.includes(`${name.toLowerCase()}: ${value}`),
+  );
+  return { ...pool, health: { ...health, ...(kept.length > 0 && { headers: Object.fromEntries(kept) }) } };
+}

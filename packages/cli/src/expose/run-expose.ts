@@ -13,7 +13,9 @@ import { reportOutcome } from '../outcome/index.ts';
 import { renderDiff } from '../output/diff.ts';
 import { colors, remark, show, showDone } from '../output/index.ts';
 import { Deadline, poll } from '../wait.ts';
+import { checkApps } from './app-hosts.ts';
 import { backendLine, readBackends } from './backend-health.ts';
+import { failIfBroken } from './broken-site.ts';
 import {
   clientPort,
   defaultHttpPort,
@@ -25,7 +27,9 @@ import {
 } from './client-ports.ts';
 import { editConfig } from './edit-config.ts';
 import { readIssued, waitForCertificate } from './order-progress.ts';
-import { exposeSite, redirectSite, type Site, type SiteEdit } from './site.ts';
+import type { Site } from './place-site.ts';
+import { exposeSite, redirectSite, type SiteEdit } from './site.ts';
+import { unusedOptions } from './unused-options.ts';
 
 /** Time for the steering processes to start and for one node to get the lease. */
 const ADDRESS_WAIT_MS = 20_000;
@@ -34,10 +38,10 @@ const BACKEND_WAIT_MS = 15_000;
 const SERVED_WAIT_MS = 5_000;
 
 export interface ExposeOptions
-  extends Omit<Site, 'host' | 'acmeCaPem' | 'issued' | 'redirectPort' | 'hasCheckHeaders'>,
+  extends Omit<Site, 'host' | 'acmeCaPem' | 'issued' | 'redirectPort' | 'hasCheckHeaders' | 'listenerOwners'>,
     GuardOptions {
-  /** False if `httpPort` is only the default. */
-  readonly hasHttpPort: boolean;
+  /** The long flags on the command line, without defaults and environment variables. */
+  readonly typed: readonly string[];
   readonly acmeCa?: string;
   readonly timeout: number;
   readonly dryRun?: boolean;
@@ -68,8 +72,12 @@ export async function runExpose(context: ApiContext, host: string, options: Expo
   const { edit, preview, revision, isWritten, isGuarded } = await editConfig(
     client,
     async (current) => {
-      if (!options.hasHttpPort) site = { ...site, httpPort: defaultHttpPort(node, current, host) };
-      site = { ...site, redirectPort: redirectPort(node, site) };
+      if (!options.typed.includes('--http-port')) site = { ...site, httpPort: defaultHttpPort(node, current, host) };
+      site = {
+        ...site,
+        redirectPort: redirectPort(node, site),
+        listenerOwners: await checkApps(client, current, host),
+      };
       const next = exposeSite(current, { ...site, issued: await readIssued(client, current) }, Date.now());
       refuseUnpublished(node, current, next, site.httpPort);
       return next;
@@ -77,6 +85,7 @@ export async function runExpose(context: ApiContext, host: string, options: Expo
     review,
     guarding,
   ).catch(withOwnHint);
+  for (const text of unusedOptions(options.typed, host, edit)) warn(text);
   const { pool, certificate } = edit;
   const url = siteUrl(node, host, edit);
   const result = {
@@ -101,7 +110,7 @@ export async function runExpose(context: ApiContext, host: string, options: Expo
     if (!isRejected(guard) && certificate?.acme) print('Once it is confirmed, repeat this command to finish HTTPS.');
     return showUnfinished(guard);
   }
-  const poolProblems = await reportBackends(client, edit, revision, print);
+  const poolProblems = await reportBackends(client, edit, { revision, host }, print);
   const hasBackend = poolProblems.length === 0;
   if (members.length > 1 && site.to.some((target) => isLoopback(target.host)))
     warn('a backend has a loopback address, so each node sends requests to its own machine');
@@ -113,12 +122,7 @@ export async function runExpose(context: ApiContext, host: string, options: Expo
   const problem = order?.problem ?? (await listenerProblem(client, edit.listener, revision));
   problems.push(problem);
   if (edit.isRedirectDeferred && order?.isIssued === true && problem === null) {
-    const redirected = await editConfig(
-      client,
-      (current) => redirectSite(current, site, edit.address),
-      review,
-      guarding,
-    );
+    const redirected = await editConfig(client, (current) => redirectSite(current, site, edit), review, guarding);
     result.revision = redirected.revision;
     result.changed ||= redirected.isWritten;
     print(`revision ${redirected.revision}`);
@@ -188,10 +192,11 @@ function withOwnHint(error: unknown): never {
 /** Returns the problems of the site's pool. */
 async function reportBackends(
   client: ApiClient,
-  { document, pool }: SiteEdit,
-  revision: number,
+  edit: SiteEdit,
+  { revision, host }: { readonly revision: number; readonly host: string },
   print: Print,
 ): Promise<string[]> {
+  const { document, pool } = edit;
   print('waiting for the health checks');
   const deadline = new Deadline(BACKEND_WAIT_MS);
   const problems = await reportOutcome(client, {
@@ -207,6 +212,8 @@ async function reportBackends(
   const backends = document.pools.find(({ name }) => name === pool)?.backends ?? [];
   for (const state of states)
     print(backendLine(backends.find(({ id }) => id === state.id)?.address ?? state.id, state));
+  if (problems.length > 0 && !states.some(({ verdict }) => verdict === 'up'))
+    await failIfBroken(client, edit, host, revision);
   return problems;
 }
 

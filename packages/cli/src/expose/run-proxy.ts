@@ -4,20 +4,20 @@ import { devNull } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { isLoopback, type NodeSettings, resolveSettings, runNode } from '@flotilla/node';
 import { EXIT, formatHostPort, type HostPort, isSocketPath, isWildcard } from '@flotilla/shared';
+import { freeName } from '@flotilla/shared/apps';
 import { CliError } from '../cli-error.ts';
 import { ApiClient, parseServers } from '../client/index.ts';
 import { SECRET_MODE, writeAtomically } from '../files.ts';
 import { FLOTILLA, HERE } from '../invocation.ts';
-import { colors, show } from '../output/index.ts';
+import { colors, remark, show } from '../output/index.ts';
 import { probePort } from '../port-probe.ts';
 import { report } from '../report.ts';
 import { NotYet, waitFor } from '../wait.ts';
 import { backendLine, readBackends } from './backend-health.ts';
-import { freeName } from './document.ts';
 import { editConfig } from './edit-config.ts';
 import type { Backends } from './pool.ts';
 import { reserveNodePorts } from './proxy-ports.ts';
-import { proxyAll } from './site.ts';
+import { proxyAll } from './proxy-site.ts';
 
 const DEFAULT_API_PORT = 7400;
 const START_MS = 60_000;
@@ -93,13 +93,14 @@ async function configure(client: ApiClient, settings: NodeSettings, port: number
   const isNew = revision === '0';
   if (!isNew && existsSync(file) && readFileSync(file, 'utf8') === wanted)
     return 'The arguments are unchanged, so the stored configuration is used, with any edits.';
-  const { isWritten } = await editConfig(
+  const { edit, isWritten } = await editConfig(
     client,
     (current) => proxyAll(current, port, backends),
     () => true,
     // After an undo, the stored arguments would no longer describe the configuration.
     'guardMs=0',
   );
+  for (const text of edit.warnings) remark(colors.yellow(`warning: ${text}`));
   writeAtomically(file, wanted, SECRET_MODE);
   return isNew || !isWritten ? '' : 'The stored configuration was updated with the new arguments. Other edits remain.';
 }

@@ -1,29 +1,18 @@
 /** Tests the headers that `expose` gives to the health check of a site. */
-import { validateConfig } from '@flotilla/shared/schema';
+import type { Document } from '@flotilla/shared/apps';
 import { CERTIFICATE_ONE } from '@flotilla/shared/testing';
 import { expect, it } from 'vitest';
-import { collectTargets } from './arguments.ts';
-import type { Document } from './document.ts';
-import { exposeSite, type Site } from './site.ts';
+import { expose as exposeAt, stored } from '../testing/expose.ts';
+import type { Site } from './place-site.ts';
+
+type Options = Partial<Omit<Site, 'to'>> & { readonly to?: string };
 
 const EMPTY: Document = { listeners: [], pools: [], certificates: [{ name: 'one', ...CERTIFICATE_ONE }] };
 const HTTPS = { certificate: 'one' };
 const OLD_CLUSTER = { hasCheckHeaders: false };
 
-function stored(document: object): Document {
-  const result = validateConfig(document);
-  if (!result.ok) throw new Error(JSON.stringify(result.errors));
-  return result.config;
-}
-
-/** Also checks that repeating the edit changes nothing. */
-function expose(document: Document, host: string, options: Partial<Site> = {}): Document {
-  const site = { host, to: collectTargets(':3000'), httpPort: 80, httpsPort: 443, hasCheckHeaders: true, ...options };
-  const edit = (current: Document): Document => stored(exposeSite(current, site, Date.UTC(2027, 0, 1)).document);
-  const edited = edit(document);
-  expect(edit(edited)).toEqual(edited);
-  return edited;
-}
+const expose = (document: Document, host: string, { to = ':3000', ...options }: Options = {}): Document =>
+  exposeAt(document, host, to, { hasCheckHeaders: true, ...options }).document;
 
 const checksOf = ({ pools }: Document): string[] =>
   pools.map(({ health }) => [health?.host, ...Object.values(health?.headers ?? {}).toSorted()].join(' '));
@@ -50,9 +39,9 @@ it('adds headers to an earlier check only if the check or the scheme changes', (
   const plain = expose(EMPTY, 'a.test', OLD_CLUSTER);
   const secure = expose(plain, 'a.test', { ...HTTPS, ...OLD_CLUSTER });
   expect(expose(secure, 'a.test', HTTPS)).toEqual(secure);
-  expect(checksOf(expose(secure, 'a.test', { ...HTTPS, to: collectTargets(':3001') }))).toEqual(['a.test']);
+  expect(checksOf(expose(secure, 'a.test', { ...HTTPS, to: ':3001' }))).toEqual(['a.test']);
   expect(checksOf(expose(secure, 'a.test', { ...HTTPS, healthPath: '/up' }))).toEqual(['a.test a.test https']);
-  expect(checksOf(expose(plain, 'a.test', HTTPS))).toEqual(['a.test https']);
+  expect(checksOf(expose(plain, 'a.test', HTTPS))).toEqual(['a.test a.test https']);
 });
 
 it.each([{ host: 'status.internal' }, { port: 8008 }, { protocol: 'tcp' }])('keeps the check %j', (fields) => {
@@ -71,7 +60,7 @@ it('gives the copy of a shared pool the check of its own site', () => {
   const routes = [...listener!.routes, { match: { host: 'b.test' }, pool: 'a-test' }];
   const shared = stored({ ...first, listeners: [{ ...listener, routes }] });
   expect(expose(shared, 'b.test', HTTPS).pools).toEqual(shared.pools);
-  const copied = expose(shared, 'b.test', { ...HTTPS, to: collectTargets(':3001') });
+  const copied = expose(shared, 'b.test', { ...HTTPS, to: ':3001' });
   expect(checksOf(copied)).toEqual(['a.test a.test http', 'b.test b.test https']);
 });
 

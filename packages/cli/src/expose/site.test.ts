@@ -1,12 +1,14 @@
 /** Tests the edits of `expose` and `proxy`. No node is involved, so no CA is contacted. */
-import { validateConfig } from '@flotilla/shared/schema';
+import type { Document, Route } from '@flotilla/shared/apps';
 import { CERTIFICATE_ONE, CERTIFICATE_TWO } from '@flotilla/shared/testing';
 import { describe, expect, it } from 'vitest';
+import { expose, NOW_MS, stored } from '../testing/expose.ts';
 import { collectTargets } from './arguments.ts';
-import type { Document, Route } from './document.ts';
-import { exposeSite, proxyAll, redirectSite, type Site, type SiteEdit } from './site.ts';
+import type { Site } from './place-site.ts';
+import { proxyAll } from './proxy-site.ts';
+import { exposeSite, redirectSite, type SiteEdit } from './site.ts';
+import { unusedOptions } from './unused-options.ts';
 
-const NOW_MS = Date.UTC(2027, 0, 1);
 const EMPTY: Document = { listeners: [], pools: [], certificates: [] };
 const DIRECTORY = 'https://ca.test/directory';
 /** For one.example and shop.example.com, until 2036. */
@@ -28,26 +30,6 @@ CcMARJvaHlIpiM3e2AIgJPryRzVuVrQdItTpb047+ZhuUc1R6aZGz7hnzdBruJw=
 };
 const OLD = { name: 'old', backends: [{ id: 'b1', address: '10.0.0.1:80' }] };
 const DENY = [{ type: 'deny' }];
-
-/** Validates a document and adds its defaults, as the cluster does. */
-function stored(document: object): Document {
-  const result = validateConfig(document);
-  if (!result.ok) throw new Error(JSON.stringify(result.errors));
-  return result.config;
-}
-
-/** Also checks that the edit is idempotent and does not modify its input. */
-function expose(document: Document, host: string, to = '10.0.0.21:3000', options: Partial<Site> = {}): SiteEdit {
-  const site = { host, to: collectTargets(to), httpPort: 80, httpsPort: 443, ...options };
-  const before = structuredClone(document);
-  const edit = exposeSite(document, site, NOW_MS);
-  expect(document).toEqual(before);
-  expect(exposeSite(edit.document, site, NOW_MS).document).toEqual(edit.document);
-  if (edit.document.certificates.some(({ acme }) => acme)) return edit;
-  const complete = stored(edit.document);
-  expect(stored(exposeSite(complete, site, NOW_MS).document)).toEqual(complete);
-  return { ...edit, document: complete };
-}
 
 const withRoutes = (...routes: object[]): Document =>
   stored({ listeners: [{ name: 'web', port: 80, protocol: 'http', routes }], pools: [OLD] });
@@ -86,47 +68,6 @@ describe('routes', () => {
     const { document, warnings } = expose(before, 'a.test');
     expect(routesOf(document)).toEqual(routesOf(before).toSpliced(position, 0, 'a.test>a-test'));
     expect(warnings).toEqual([]);
-  });
-
-  it('stays behind a deny rule, and warns of the routes that divert requests ahead of it', () => {
-    const deny = { match: { pathPrefix: '/admin' }, respond: { status: 403 } };
-    const { document, warnings } = expose(withRoutes({ match: { pathPrefix: '/api' }, pool: 'old' }, deny), 'a.test');
-    expect(routesOf(document)).toEqual(['/api>old', '/admin>respond', 'a.test>a-test']);
-    expect(warnings).toEqual(['routes[0] of listener web sends some requests for a.test to pool old']);
-  });
-
-  const office = [{ type: 'deny', when: { not: [{ clientIp: ['10.0.0.0/8'] }] } }];
-  const admin = { match: { pathPrefix: '/admin' }, pool: 'old', filters: office };
-  it.each(['a.test', '*.a.test'])('keeps %s behind a protected path', (host) => {
-    for (const own of [[], [{ match: { host }, redirect: { scheme: 'https' } }]]) {
-      const { document, pool } = expose(withRoutes(...own, admin, { pool: 'old' }), host);
-      const copies = own.length === 0 ? [`${host}/admin>${pool}`] : [];
-      expect(routesOf(document)).toEqual([...copies, '/admin>old', `${host}>${pool}`, '>old']);
-      expect(document.listeners[0]!.routes[0]!.filters).toMatchObject(office);
-    }
-  });
-
-  it('gives a site the access filters of the wildcard that has served it, unless that refuses everything', () => {
-    const filtersAfter = (filters: object[]) =>
-      expose(withRoutes({ match: { host: '*.test' }, pool: 'old', filters }), 'a.test').document.listeners[0]!
-        .routes[0]!.filters;
-    expect([filtersAfter(office), filtersAfter(DENY)]).toMatchObject([office, undefined]);
-  });
-
-  it('copies a protected path of all hosts and its exception when a site changes to HTTPS', () => {
-    const open = { match: { pathPrefix: '/admin/up' }, pool: 'old' };
-    const before = stored({ ...withRoutes(open, admin, { pool: 'old' }), certificates: [ONE] });
-    const { document } = expose(before, 'a.test', ':1', { certificate: 'one' });
-    expect(routesOf(document)[0]).toBe('a.test>https');
-    expect(routesOf(document, 443)).toEqual(['a.test/admin/up>a-test', 'a.test/admin>a-test', 'a.test>a-test']);
-    expect(document.listeners[1]!.routes[1]!.filters).toMatchObject(office);
-  });
-
-  it.each([{}, { certificate: 'one' }])('keeps removing an identity header from the open paths: %j', (options) => {
-    const headers = { remove: ['x-user'] };
-    const before = stored({ ...withRoutes(admin, { pool: 'old', headers }), certificates: [ONE] });
-    const { routes } = expose(before, 'a.test', ':1', options).document.listeners.at(-1)!;
-    expect(routes.findLast(({ pool }) => pool === 'a-test')).toMatchObject({ headers });
   });
 
   it('puts exact names ahead of a wildcard site in either order', () => {
@@ -238,9 +179,10 @@ describe('HTTPS', () => {
   ])('redirects a site that HTTP serves with %s only once it has a certificate', (_name, match, staying) => {
     const before = withRoutes({ match: { ...match, pathPrefix: '/api' }, pool: 'old' }, { match, pool: 'old' });
     const site = { host: 'shop.example.com', to: collectTargets(':1'), httpPort: 80, httpsPort: 443 };
-    const { document, isRedirectDeferred } = expose(before, site.host, ':1');
+    const edit = expose(before, site.host, ':1');
+    const { document, isRedirectDeferred } = edit;
     expect([isRedirectDeferred, document.listeners[0]]).toEqual([true, before.listeners[0]]);
-    const redirected = redirectSite(document, site, null);
+    const redirected = redirectSite(document, site, edit);
     expect([routesOf(redirected.document), redirected.warnings]).toEqual([['shop.example.com>https', ...staying], []]);
     expect(expose(document, site.host, ':1', { issued: ['shop-example-com'] }).document).toEqual(redirected.document);
   });
@@ -316,14 +258,14 @@ describe('HTTPS', () => {
     const match = { host: 'one.example' };
     const admin = { match: { ...match, pathPrefix: '/admin' }, pool: 'old', filters: DENY };
     const routes = [admin, { match, pool: 'old', filters: DENY }];
-    const listener = { name: 'web', port: 80, protocol: 'http', allow: ['10.0.0.0/8'], routes };
+    const listener = { name: 'web', port: 80, protocol: 'http', routes };
     const before = stored({ listeners: [listener], pools: [OLD], certificates: [ONE] });
     const { document, warnings } = expose(before, 'one.example', '10.0.0.1:80', { certificate: 'one' });
     expect([routesOf(document), document.listeners[1]!.routes]).toEqual([
       ['one.example>https'],
       before.listeners[0]!.routes,
     ]);
-    expect(warnings).toEqual(['listener web has allow, but https, which serves the site, does not']);
+    expect(warnings).toEqual([]);
     const plain = expose(document, 'one.example', '10.0.0.1:80', { plainHttp: true });
     expect(plain.document.listeners[0]).toEqual(before.listeners[0]);
   });
@@ -344,7 +286,7 @@ describe('listeners and addresses', () => {
     const addresses = ['a', 'b'].map((name, at) => ({ name, address: `10.0.0.${100 + at}/24` }));
     const listeners = addresses.map(({ name }) => ({ name, port: 80, protocol: 'http', addresses: [name] }));
     const before = stored({ listeners, steering: { addresses } });
-    expect(() => expose(before, 'a.test')).toThrow('select one with --address: a, b');
+    expect(() => expose(before, 'a.test')).toThrow('addresses: a, b; select one with --address');
     const { document } = expose(before, 'a.test', ':1', { address: '10.0.0.101' });
     expect(document.listeners.map(({ routes }) => routes.length)).toEqual([0, 1]);
     expect(expose(document, 'a.test', ':1').document).toEqual(document);
@@ -394,4 +336,27 @@ it('warns if the site keeps another pool on another port', () => {
   expect(expose(document, 'wiki.internal', ':1', { httpPort: 8080 }).warnings).toEqual([
     'listener http on port 80 still sends wiki.internal to pool wiki-internal',
   ]);
+});
+
+it('warns of each typed option that has no effect, and of no other', () => {
+  const typed = '--acme-email --acme-directory --acme-ca --timeout --https-port --skip-verify --certificate'.split(' ');
+  const unused = (host: string, ...edit: [Document, string, Partial<Site>?]): string[] =>
+    unusedOptions(typed, host, expose(edit[0], host, edit[1], edit[2])).map((text) => text.split(' ')[0]!);
+  expect(unused('a.test', EMPTY, ':1')).toEqual(typed.slice(0, 6));
+  expect(unused('shop.example.com', EMPTY, 'https://10.0.0.1', { acmeDirectory: DIRECTORY })).toEqual([]);
+  const both = stored({ certificates: [ONE, { ...ONE, name: 'new' }] });
+  const { document } = expose(both, 'one.example', ':1', { certificate: 'one' });
+  expect(unused('one.example', document, 'https://a', { certificate: 'one' })).toEqual(typed.slice(0, 4));
+  expect(unused('one.example', document, 'https://a', { certificate: 'new' }).at(-1)).toBe('--certificate');
+});
+
+it('applies --skip-verify to backends that keep their TLS settings', () => {
+  const { document } = expose(EMPTY, 'a.test', 'https://10.0.0.1');
+  const { pools } = expose(document, 'a.test', '10.0.0.1:443', { skipVerify: true }).document;
+  expect(pools[0]!.upstream!.tls).toMatchObject({ verify: false, serverName: 'a.test' });
+});
+
+it('refuses a port that an app has to itself', () => {
+  const listenerOwners = new Map([['web', 'shop']]);
+  expect(() => expose(withRoutes(), 'a.test', ':1', { listenerOwners })).toThrow(/belongs to app shop.*--http-port/);
 });

@@ -31,6 +31,9 @@ export interface Listener {
     readonly certificateByName?: Readonly<Record<string, string>>;
   } | null;
   readonly trustedProxies?: readonly string[];
+  readonly proxyProtocol?: { readonly accept?: boolean; readonly trusted?: readonly string[] };
+  readonly dropUnderscoreHeaders?: boolean;
+  readonly maxRequestBodyBytes?: number;
   readonly allow?: readonly string[];
   readonly deny?: readonly string[];
   readonly filters?: readonly Filter[];

@@ -1,25 +1,14 @@
 /** Classifies the names of a site, and finds the routes that belong to a name. */
-import { canonicalIp, formatHost, isHostName } from '../net/index.ts';
+import { canonicalIp } from '../net/index.ts';
 import { isForOtherHost, isWholeSite, requestSet } from '../route-order/index.ts';
 import type { Listener, Route } from './document.ts';
+
+export { canonicalHost } from '../net/index.ts';
 
 /** Top-level domains that are reserved (RFC 2606, 6761, 6762, 7686, 9476) or customary in private networks. */
 const PRIVATE_DOMAINS = new Set(
   'localhost test example invalid local internal arpa onion alt localdomain lan home corp intranet private'.split(' '),
 );
-
-/**
- * Returns the name as routes match it: in lower case and Punycode, without a final dot. IPv6 has brackets. The result is
- * null if the text is not a host name, a wildcard or an IP address.
- */
-export function canonicalHost(text: string): string | null {
-  const ip = canonicalIp(text.replace(/^\[(.*)\]$/, '$1'));
-  if (ip !== null) return formatHost(ip);
-  if (/[:/@?#\\\s]/.test(text)) return null;
-  const wildcard = text.startsWith('*.') ? '*.' : '';
-  const name = URL.parse(`http://${text.slice(wildcard.length)}`)?.hostname.replace(/\.$/, '') ?? '';
-  return isHostName(name) ? wildcard + name : null;
-}
 
 export const isAddress = (host: string): boolean => host.startsWith('[') || canonicalIp(host) !== null;
 

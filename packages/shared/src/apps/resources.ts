@@ -109,12 +109,16 @@ function withRoutesOf(routes: readonly Route[], host: string, own: readonly Rout
   const old = routes.flatMap((route, at) => (isForHost(route, host) ? { route, at } : []));
   // A route that stays keeps its side of the routes for many hosts. A new one goes to the place of its successor.
   const places = new Map<number, Route[]>();
-  let place = lastAt;
+  // A wildcard that gets its first route for all requests must not hide the hosts below it.
+  const isWidened = host.startsWith('*') && old.every(({ route }) => isConditional(route));
+  let place = isWidened
+    ? routes.findLastIndex((route) => !route.passthrough && coversHost(host, hostOf(route)))
+    : lastAt;
   for (const route of own.toReversed()) {
     place = old.findLast((other) => other.at <= place && hasSameRequests(other.route, route))?.at ?? place;
     places.set(place, [route, ...(places.get(place) ?? [])]);
   }
-  return routes.flatMap((route, at) => (isForHost(route, host) ? (places.get(at) ?? []) : route));
+  return routes.flatMap((route, at) => [...(isForHost(route, host) ? [] : [route]), ...(places.get(at) ?? [])]);
 }
 
 const hasSameRequests = (a: Route, b: Route): boolean => hidesRoute(a, b) && hidesRoute(b, a);

@@ -6,3 +6,4 @@ export * from './bind-address.ts';
 export * from './host-port.ts';
 export * from './network.ts';
 export * from './port-range.ts';
+export * from './site-host.ts';

@@ -50,6 +50,12 @@ export const hasSameSocket = (a: ServingListener, b: ServingListener): boolean =
 
 export class BackendAnalysis {
   readonly #entrances = new Entrances();
+  readonly #isStrict: boolean;
+
+  /** A user may replace one rule by another on purpose. The product's own edits must not, so they are checked strictly. */
+  constructor({ isStrict = false } = {}) {
+    this.#isStrict = isStrict;
+  }
 
   get isExhausted(): boolean {
     return this.#entrances.stepsCount > STEPS_MAX_COUNT;
@@ -151,13 +157,14 @@ export class BackendAnalysis {
       all.values().flatMap((old) => entrances.arrivals(old, forwarded, hosts));
     const olds = others.length > 0 ? others : ofSameUrl;
     const publicOnes = new Set<Entrance>();
+    const isStrict = this.#isStrict;
     function* check(examples: Iterable<ExampleRequest>): Generator<Opening> {
       for (const forwarded of examples)
         for (const open of entrances.arrivals(entrance, forwarded).filter(isAdmitted)) {
           const own = arrivalsAt(ofSameUrl, forwarded, [open.request.host])
             .filter(({ request }) => request.path === open.request.path)
             .toArray();
-          const result = compare(open, own.length > 0 ? own : arrivalsAt(others, forwarded));
+          const result = compare(open, own.length > 0 ? own : arrivalsAt(others, forwarded), isStrict);
           if (result !== null && 'rule' in result) yield result;
           else if (result !== null) publicOnes.add(result.entrance);
         }
@@ -215,15 +222,20 @@ interface Exposure {
 
 const isAdmitted = ({ rules }: Arrival): boolean => !rules.some(({ refuses }) => refuses);
 
-/** Returns the first of `olds` that was as open, or else the opening. A rule that another one replaces opens nothing. */
-function compare(open: Arrival, olds: Iterable<Arrival>): Arrival | Opening | null {
+/**
+ * Returns the first of `olds` that was as open, or else the opening. A rule that another one replaces opens nothing. With
+ * `isStrict`, that holds only if both are about addresses.
+ */
+function compare(open: Arrival, olds: Iterable<Arrival>, isStrict: boolean): Arrival | Opening | null {
+  const isSame = (a: AccessRule, b: AccessRule): boolean =>
+    (a.label === b.label && a.detail === b.detail) || (isStrict && a.needsAddress === true && b.needsAddress === true);
   const lacking = ({ rules }: Arrival, from: Arrival): AccessRule | undefined =>
-    from.rules.find(({ label, detail }) => !rules.some((own) => own.label === label && own.detail === detail));
+    from.rules.find((rule) => !rules.some((own) => isSame(own, rule)));
   let found: Opening | null = null;
   for (const closed of olds) {
     const rule = lacking(open, closed);
     if (rule === undefined && isAsPublic(closed.entrance.listener, open.entrance.listener)) return closed;
-    if (rule !== undefined && lacking(closed, open) === undefined) found ??= { open, closed, rule };
+    if (rule !== undefined && (isStrict || lacking(closed, open) === undefined)) found ??= { open, closed, rule };
   }
   return found;
 }

@@ -2,8 +2,10 @@
 export { certificateDigest } from './certificate-digest.ts';
 export * from './access-warnings.ts';
 export * from './aligned-interval.ts';
+export { BackendAnalysis } from './backend-findings.ts';
 export * from './backend-tls.ts';
 export * from '../certificate-facts.ts';
+export { exampleText } from './example-requests.ts';
 export * from './failures.ts';
 export * from './http-client.ts';
 export * from './listening-socket.ts';

@@ -1,0 +1,10 @@
+/** The error with which `expose` refuses a change for which it would have to guess. */
+import { EXIT } from '@flotilla/shared';
+import { CliError } from '../cli-error.ts';
+import { FLOTILLA } from '../invocation.ts';
+
+/** `edit` says what to change in the configuration instead. */
+export function refusal(reason: string, edit: string): CliError {
+  const steps = `  ${FLOTILLA} get config > cluster.yaml\n  (${edit})\n  ${FLOTILLA} apply cluster.yaml`;
+  return new CliError(EXIT.failure, `${reason}, so nothing was changed. Make the change in a file:\n${steps}`);
+}

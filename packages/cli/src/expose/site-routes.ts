@@ -1,0 +1,93 @@
+/**
+ * Puts the expanded routes of a site on its listeners. Unlike an app, `expose` changes only the ports that it is given, and
+ * leaves routes alone that already do what it wants.
+ */
+import { hidesRoute, isProtected, missingFilters, refusesAll } from '@flotilla/shared';
+import {
+  DEFAULT_PORTS,
+  type Document,
+  isConditional,
+  isForHost,
+  type Listener,
+  NO_RESOURCES,
+  replaceResources,
+  type Route,
+  viewOf,
+  withItem,
+} from '@flotilla/shared/apps';
+import { isHidden, mainRouteOf, type SitePlace } from './running-site.ts';
+
+/** Listener settings that affect the requests of a site, but cannot move with it. */
+const LOCAL_SETTINGS = ['dropUnderscoreHeaders', 'maxRequestBodyBytes', 'trustedProxies'] as const;
+
+const ownRoutes = ({ routes }: Listener, host: string): Route[] => routes.filter((route) => isForHost(route, host));
+
+/** `anchor` is a route of the host whose position the new ones take. Without it, they are placed as those of a new site. */
+export function withRoutes(listener: Listener, host: string, routes: readonly Route[], anchor?: Route): Listener {
+  // Each route of a wildcard stays in its place, which decides whether it applies to the names below it.
+  const staysInPlace = anchor !== undefined && host.startsWith('*');
+  const others = listener.routes.filter((route) => staysInPlace || route === anchor || !isForHost(route, host));
+  // The key of a route without a name is its host, as it is spelled.
+  const spelling = mainRouteOf(listener, host)?.match?.host ?? host;
+  const part = {
+    ...listener,
+    routes: routes.map((route) => ({ ...route, match: { ...route.match, host: spelling } })),
+  };
+  const document = { listeners: [{ ...listener, routes: others }], pools: [], certificates: [] };
+  const replaced = replaceResources(document, NO_RESOURCES, { ...NO_RESOURCES, hosts: [host], listeners: [part] });
+  return replaced.listeners[0] ?? listener;
+}
+
+/** Special routes stay on HTTP only if HTTPS lacks them, or if they are exceptions to a redirect that exists already. */
+export function withRedirect(document: Document, { host, http, target }: SitePlace, wanted: Route): Document {
+  const current = mainRouteOf(http, host);
+  const portOf = ({ redirect }: Route): number => redirect?.port ?? DEFAULT_PORTS.https;
+  const isDone = current?.redirect?.scheme === 'https' && portOf(current) === portOf(wanted);
+  if (isDone && !isHidden(http, host)) return document;
+  const { routes: reached, main } = viewOf(http, host);
+  const redirects = main?.redirect?.scheme === 'https';
+  const special = ownRoutes(http, host).filter(isConditional);
+  const kept = special.filter((route) => redirects || counterpartOf(route, target, host) === undefined);
+  const staying = kept.filter((route) => reached.includes(route));
+  const unreached = kept.filter((route) => !reached.includes(route));
+  const { name: _name, ...unnamed } = wanted;
+  // A route that is replaced keeps its name, because metrics and alerts refer to it.
+  const redirect = isDone ? current : { ...(current?.name !== undefined && { name: current.name }), ...unnamed };
+  const anchor = isHidden(http, host) ? undefined : (staying[0] ?? current);
+  const listener = withRoutes(http, host, [...staying, redirect, ...unreached], anchor);
+  return { ...document, listeners: withItem(document.listeners, listener) };
+}
+
+function counterpartOf(route: Route, listener: Listener, host: string): Route | undefined {
+  const rule = { match: { ...route.match, host } };
+  return viewOf(listener, host).routes.find((other) => {
+    const copy = { match: { ...other.match, host } };
+    return hidesRoute(copy, rule) && hidesRoute(rule, copy);
+  });
+}
+
+/** Warns of the protected routes that the host has had on `previous`, and lacks on the listener that now serves it. */
+export function droppedRules(previous: Listener, now: Listener, host: string): string[] {
+  return viewOf(previous, host).routes.flatMap((route) => {
+    // A route that refuses all remaining requests is meant to have sites added ahead of it.
+    if (!isProtected(route) || (refusesAll(route) && !isConditional(route))) return [];
+    const kept = counterpartOf(route, now, host);
+    if (kept !== undefined && isProtected(kept) && missingFilters(kept, route).length === 0) return [];
+    return `the access rule in routes[${previous.routes.indexOf(route)}] of listener ${previous.name} no longer applies to ${host}`;
+  });
+}
+
+export function differentSettings(from: Listener, to: Listener): string[] {
+  const valueOf = (listener: Listener, field: (typeof LOCAL_SETTINGS)[number]): string => String(listener[field] || '');
+  return LOCAL_SETTINGS.filter((field) => valueOf(from, field) !== valueOf(to, field)).map(
+    (field) => `listener ${to.name}, which serves the site, has another ${field} than ${from.name}`,
+  );
+}
+
+export function otherPools({ listeners }: Document, { host, target }: SitePlace, pool: string): string[] {
+  return listeners.flatMap((other) => {
+    const otherPool = mainRouteOf(other, host)?.pool ?? pool;
+    if (other.name === target.name || other.protocol === 'tls' || otherPool === pool) return [];
+    return `listener ${other.name} on port ${other.port} still sends ${host} to pool ${otherPool}`;
+  });
+}
