@@ -210,12 +210,12 @@ it('changes no other host, opens no protected path, and keeps the special routes
       );
     const isSameApplication = isUsual && hasOneSource && main !== undefined && to.includes(main);
     for (const old of isSameApplication ? served : []) {
-        const now = afterByKey.get(keyOf({ ...old, port }))!;
-        const backends = old.backends[0] === main ? to : old.backends;
-        expect({ ...now, backends: now.backends.toSorted() }, context).toEqual({ ...old, port, backends });
-        if (old.backends[0] !== main || old.bodyLimit) seen.special++;
-        if (from !== port && old.needs.length > 0) seen.protectedOnNewPort++;
-      }
+      const now = afterByKey.get(keyOf({ ...old, port }))!;
+      const backends = old.backends[0] === main ? to : old.backends;
+      expect({ ...now, backends: now.backends.toSorted() }, context).toEqual({ ...old, port, backends });
+      if (old.backends[0] !== main || old.bodyLimit) seen.special++;
+      if (from !== port && old.needs.length > 0) seen.protectedOnNewPort++;
+    }
     if (warnings.some((text) => text.includes('which has the same backends'))) seen.alias++;
     if (warnings.some((text) => text.includes('no longer applies'))) seen.dropped++;
   }

@@ -58,3 +58,13 @@ it('redirects to the port on which HTTPS is published', async () => {
   const { headers } = await fetch(`http://127.0.0.1:${web}/`, { redirect: 'manual' });
   expect(headers.get('location')).toBe('https://127.0.0.1:8441/');
 });
+
+it('refuses the host of an app, and names the commands that change it', async () => {
+  const backends = [{ id: 'b1', address: `127.0.0.1:${cluster.backends[0]!.port}` }];
+  const body = { app: 'shop', hosts: ['shop.test'], httpPort: web, backends };
+  expect((await cluster.node('n1').call('PUT', '/v1/apps/shop', { body })).status).toBeLessThan(300);
+  const before = await config();
+  const { code, stderr } = await expose('shop.test', [], unused);
+  expect([code, stderr]).toEqual([1, expect.stringMatching(/belongs to app shop.*get app shop > shop.yaml/s)]);
+  expect(await config()).toEqual(before);
+});
