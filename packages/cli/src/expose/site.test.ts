@@ -38,7 +38,7 @@ const summary = ({ match, pool, redirect }: Route): string =>
   `${match?.host ?? ''}${match?.pathPrefix ?? ''}>${pool ?? redirect?.scheme ?? 'respond'}`;
 const routesOf = ({ listeners }: Document, port = 80): string[] =>
   listeners.find((item) => item.port === port)!.routes.map(summary);
-const addressesOf = ({ pools }: Document): string[][] => pools.map(({ backends }) => backends.map((b) => b.address));
+const addressesOf = ({ pools }: Document): string[][] => pools.map(({ backends }) => backends!.map((b) => b.address));
 
 describe('routes', () => {
   it('serves a private name over HTTP only, and checks health with that name', () => {

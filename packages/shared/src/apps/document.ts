@@ -16,7 +16,7 @@ export interface Route extends AnyRoute {
   readonly split?: readonly { readonly pool: string; readonly weight: number }[];
   readonly redirect?: { readonly scheme?: string | null; readonly host?: string | null; readonly port?: number } | null;
   readonly headers?: { readonly remove?: readonly string[] };
-  readonly rewrite?: { readonly host?: string | null };
+  readonly rewrite?: { readonly host?: string | null; readonly pathPrefix?: string | null };
 }
 
 export interface Listener {
@@ -52,7 +52,7 @@ export interface Pool {
   };
   readonly failOpen?: boolean;
   readonly upstream?: { readonly tls?: { readonly verify?: boolean; readonly serverName?: string | null } | null };
-  readonly discover?: object | null;
+  readonly discover?: { readonly name: string } | null;
   readonly backends?: readonly { readonly id: string; readonly address: string }[];
 }
 
