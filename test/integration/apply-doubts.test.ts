@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdtempSync, renameSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
-import { Cluster } from '../harness/cluster.ts';
+import { Cluster, WEB_PORT } from '../harness/cluster.ts';
 import { flotilla } from '../harness/process.ts';
 
 let cluster: Cluster;
@@ -175,4 +175,19 @@ it('reverts a secret of a file without a revision only with --overwrite, and rec
   const { diff } = await call('PUT', '/v1/config?dryRun=true', documentOf('a', withUsers('alice')));
   expect(diff.changes).toMatchObject([{ path: 'pools.a.backends.b1.state' }]);
   expect((await call('GET', '/v1/applied-commit')).commit.id).toBe('abcdef0');
+});
+
+it('leaves an app alone without --merge, also once the file drops it, and deletes it only with --exact', async () => {
+  const listeners = [{ name: 'web', port: WEB_PORT, protocol: 'http', routes: [] }];
+  const putApp = (backend: string) => call('PUT', '/v1/apps/s', { app: 's', hosts: ['s.test'], backends: [backend] });
+  write('a', { listeners });
+  await expectApply([file], 'a');
+  await putApp('127.0.0.1:9');
+  write('ab', { listeners });
+  await expectApply([file], 'abs');
+  await save();
+  await putApp('127.0.0.1:10');
+  write('ac', { listeners });
+  expect(await expectApply([file], 'acs')).toContain('Keeping');
+  await expectApply(['--overwrite', '--exact', file], 'ac');
 });
