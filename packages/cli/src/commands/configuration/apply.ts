@@ -21,7 +21,7 @@ export function applyCommand(): Command {
   )
     .option('-y, --yes', 'do not ask for confirmation')
     .option('--dry-run', 'show the changes without applying them')
-    .option('--merge', 'keep changes made in the cluster since the file was saved; the file wins conflicts')
+    .option('--merge', 'keep changes made in the cluster since the file was saved; conflicts need a decision')
     .addOption(
       new Option('--overwrite', 'discard changes made in the cluster since the file was saved').conflicts('merge'),
     )
@@ -44,8 +44,9 @@ export function applyCommand(): Command {
       `${examples('apply cluster.yaml', 'apply cluster.yaml --guard 60s', 'apply --yes - < cluster.yaml', 'apply --expand-env conf.d')}
 A file saved with \`get config\` records its revision. If the configuration has changed since then, apply shows both
 sets of changes and offers to merge them. With --yes it fails instead, unless you add --merge or --overwrite.
-The file's own earlier versions do not count as such changes, but commits that its Git branch lacks do. Only a full
-clone shows those. A file that is still as it was saved restores its revision, unless you add --merge.
+The file's own earlier versions do not count as such changes. If apply cannot tell them apart, as in a shallow clone that
+has skipped commits, it fails. So does --merge for a cluster file without a revision, and on a conflict with --yes.
+An unedited backup outside Git restores its revision, unless you add --merge.
 The first line of a committed file is updated only in a shallow clone, or if you commit that line separately.
 Renewed certificates, rotated secrets and backend states keep their current values, unless you edit them in the file or
 add --exact.
