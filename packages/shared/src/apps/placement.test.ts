@@ -85,3 +85,9 @@ it('treats reserved names, single labels and addresses as not public', () => {
   const visible = ['shop.example.com', '*.example.com', 'test.com', 'internal.example.org', 'a.latest'];
   expect(visible.filter(isPublicName)).toEqual(visible);
 });
+
+it('opens a shared listener beside the one that another app has on its own address', () => {
+  const cluster = { listeners: [{ ...web, addresses: ['10.0.0.1'] }], ownerOfListener: () => 'forum' };
+  expect(place({ plainHttp: true }, cluster).hosts[0]?.http).toEqual({ name: 'http', port: 80, protocol: 'http' });
+  expect(() => place({ plainHttp: true }, { ...cluster, listeners: [web] })).toThrow('belongs to app forum');
+});

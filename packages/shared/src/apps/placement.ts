@@ -92,7 +92,9 @@ function listenersOn(port: number, { address }: App, { listeners, steering }: Cl
 
 /** Returns the listener that receives the app's requests on the port, or a new one. */
 function sharedListener(app: App, scheme: Scheme, port: number, cluster: Cluster): ListenerRef {
-  const { all, general, ofAddress } = listenersOn(port, app, cluster);
+  const { all: present, general, ofAddress } = listenersOn(port, app, cluster);
+  // A listener that another app has on its own address leaves the port's other addresses free.
+  const all = present.filter(({ name }) => (cluster.ownerOfListener(name) ?? app.app) === app.app);
   const current = all.find(({ routes }) => app.hosts.some((host) => routes.some((route) => isForHost(route, host))));
   const found = app.address ? (ofAddress ?? general) : (current ?? general ?? (all.length === 1 ? all[0] : undefined));
   if (found === undefined && !app.address && all.length > 1) {
