@@ -1,6 +1,7 @@
 /** Generates the configuration reference from the schema: one section per object, one table row per field. */
 import { FEATURE_LEVELS } from '@flotilla/shared';
-import { ConfigSchema, FilterSchema, ID_PATTERN } from '@flotilla/shared/schema';
+import { AppSchema } from '@flotilla/shared/apps';
+import { ConfigSchema, FilterSchema, ID_PATTERN, PoolSchema } from '@flotilla/shared/schema';
 import { EXAMPLES } from './examples.ts';
 import { anchor, code, escapeText, page, table } from './markdown.ts';
 
@@ -131,6 +132,24 @@ function example(path: string): string {
   return `\`\`\`yaml\n${text}\`\`\``;
 }
 
+interface Field {
+  readonly name: string;
+  readonly schema: Schema;
+  /** The heading of the section that describes the field's own fields. */
+  readonly target: string | undefined;
+}
+
+function fieldTable(object: Schema, fields: readonly Field[]): string {
+  const rows = fields.map(({ name, schema, target }) => [
+    target === undefined ? code(name) : `[${code(name)}](#${anchor(target)})`,
+    typeName(name, schema),
+    object.required?.includes(name) === true ? 'required' : defaultValue(name, schema),
+    range(name, schema),
+    description(name, schema),
+  ]);
+  return table(['field', 'type', 'default', 'range', 'description'], rows);
+}
+
 /** Renders the section of an object, followed by the sections of the objects nested in it. */
 function sections(path: string, object: Schema, heading = headingOf(path)): string[] {
   const fields = Object.entries(object.properties ?? {}).map(([name, property]) => {
@@ -139,17 +158,10 @@ function sections(path: string, object: Schema, heading = headingOf(path)): stri
     const nested = shared === null ? nestedObject(path === '' ? name : `${path}.${name}`, schema) : null;
     return { name, schema, nested, target: shared ?? nested?.path };
   });
-  const rows = fields.map(({ name, schema, target }) => [
-    target === undefined ? code(name) : `[${code(name)}](#${anchor(target)})`,
-    typeName(name, schema),
-    object.required?.includes(name) === true ? 'required' : defaultValue(name, schema),
-    range(name, schema),
-    description(name, schema),
-  ]);
   return [
     heading,
     example(path),
-    table(['field', 'type', 'default', 'range', 'description'], rows),
+    fieldTable(object, fields),
     ...fields.flatMap(({ nested }) => (nested === null ? [] : sections(nested.path, nested.schema))),
   ];
 }
@@ -174,5 +186,31 @@ function filterSections(): string[] {
   ];
 }
 
+/** The sections that describe the objects which an app reuses. */
+const APP_TARGETS: Readonly<Record<string, string>> = {
+  filters: 'Filters',
+  routes: 'listeners[].routes[]',
+  pools: 'pools[]',
+  certificates: 'certificates[]',
+  acme: 'certificates[].acme',
+  listener: 'listeners[]',
+};
+
+function appSections(): string[] {
+  const app: Schema = AppSchema as object;
+  const own = Object.entries(app.properties ?? {}).filter(([name]) => !(name in PoolSchema.properties));
+  const fields = own.map(([name, schema]) => ({ name, schema: withoutNull(schema), target: APP_TARGETS[name] }));
+  return [
+    '## Apps',
+    `The file of an [app](../apps.md) has these fields, and those of [a pool](#${anchor('pools[]')}) except \`name\`, such as \`backends\`.`,
+    fieldTable(app, fields),
+  ];
+}
+
 export const configurationPage = (): string =>
-  page('Configuration reference', [INTRODUCTION, ...sections('', ConfigSchema as object), ...filterSections()]);
+  page('Configuration reference', [
+    INTRODUCTION,
+    ...sections('', ConfigSchema as object),
+    ...filterSections(),
+    ...appSections(),
+  ]);

@@ -3,7 +3,7 @@
  * cannot have taken effect, or if the caller marks it as safe to repeat.
  */
 import type { IncomingMessage } from 'node:http';
-import type { ApiResponse, DryRunResponse, Endpoint, ErrorResponse, ListName } from '@flotilla/shared';
+import type { ApiResponse, Endpoint, ErrorResponse, ListName } from '@flotilla/shared';
 import type { HttpResponse } from '@flotilla/shared/runtime';
 import {
   DOCUMENT_CHARS_PER_MS,
@@ -48,7 +48,8 @@ interface ApiCall extends CallOptions {
 }
 
 export type ReadEndpoint = Extract<Endpoint, `GET ${string}`>;
-type DryRunEndpoint = { [E in Endpoint]: DryRunResponse extends ApiResponse<E> ? E : never }[Endpoint];
+type DryRunOf<E extends Endpoint> = Extract<ApiResponse<E>, { dryRun: true }>;
+type DryRunEndpoint = { [E in Endpoint]: [DryRunOf<E>] extends [never] ? never : E }[Endpoint];
 type ResourceEndpoint<Method extends string> = Extract<Endpoint, `${Method} /v1/${'config' | ListName}${string}`>;
 
 export interface ApiResult<T> {
@@ -163,9 +164,9 @@ export class ApiClient {
   async dryRun<E extends DryRunEndpoint>(
     endpoint: E,
     ...[options]: EndpointArgs<E, CallOptions>
-  ): Promise<DryRunResponse> {
+  ): Promise<DryRunOf<E>> {
     const { method, path } = resolveEndpoint(endpoint, options?.params);
-    return (await this.#send<DryRunResponse>({ ...options, method, path: withQuery(path, { dryRun: true }) })).body;
+    return (await this.#send<DryRunOf<E>>({ ...options, method, path: withQuery(path, { dryRun: true }) })).body;
   }
 
   /** Reads or deletes a part of the configuration whose path the user chose. The server rejects unknown paths. */

@@ -7,7 +7,7 @@ const GROUPS: Readonly<Record<string, string>> = {
   'Inspect the cluster:': 'status problems events top health members leader steering sites providers sessions watch',
   'Find requests:': 'explain trace failures',
   'Refuse clients:': 'block blocks unblock',
-  'Change the configuration:': 'get apply diff validate schema delete route weight shift certs secrets notify',
+  'Change the configuration:': 'apps get apply diff validate schema delete route weight shift certs secrets notify',
   'Review and undo changes:': 'history audit rollback guards confirm abort',
   'Operate nodes and backends:':
     'node deploy drain undrain maintenance may-stop rolling-restart upgrade rotate transfer voters backend-setup',

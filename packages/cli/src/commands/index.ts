@@ -1,4 +1,5 @@
 /** Lists the functions that register the commands. `help-groups.ts` decides where the help lists them. */
+import { registerApps } from '../apps/index.ts';
 import { registerCompletion } from '../completion/index.ts';
 import { registerDemo } from '../demo/index.ts';
 import { registerDoctor } from '../doctor/index.ts';
@@ -57,6 +58,7 @@ export const COMMANDS = [
   registerMembers,
   registerVoters,
   registerConfig,
+  registerApps,
   registerGuards,
   registerValidate,
   registerSchema,

@@ -10,6 +10,7 @@ const program = buildProgram();
 const TIMEOUT_MS = 30_000;
 
 const LISTS = {
+  apps: [{ name: 'blog' }],
   members: [{ id: 'n1' }, { id: 'n2' }],
   listeners: [{ name: 'web' }],
   pools: [
@@ -76,6 +77,8 @@ it.each([
 it.each([
   ['get pools ', 'api shop'],
   ['get listener w', 'web'],
+  ['get app ', 'blog'],
+  ['rollback --app ', 'blog'],
   ['get backends api/', 'api/b1 api/b2'],
   ['get config ', ''],
   ['delete secrets ', 'users'],

@@ -3,7 +3,7 @@ import type { Argument, Command, Option } from 'commander';
 import { KIND_OF, LIST_NAMES, type ListName } from '@flotilla/shared';
 
 /** `backends` are written as POOL/ID, and `backend-ids` without their pool. */
-export type NameKind = ListName | 'members' | 'backends' | 'backend-ids';
+export type NameKind = ListName | 'apps' | 'members' | 'backends' | 'backend-ids';
 
 export type Values =
   | { readonly paths: 'files' | 'directories' }
@@ -12,7 +12,7 @@ export type Values =
 
 export const NO_VALUES: Values = { choices: [] };
 
-const KINDS = [...LIST_NAMES, 'backends'];
+const KINDS = [...LIST_NAMES, 'backends', 'apps'];
 
 /** The keys are long options, placeholders in angle brackets, or placeholders after the name of a command. */
 const VALUES: Readonly<Record<string, Values>> = {
@@ -22,6 +22,7 @@ const VALUES: Readonly<Record<string, Values>> = {
   '<node>': { names: ['members'] },
   '<pool>': { names: ['pools'] },
   '<pool/backend>': { names: ['backends'] },
+  '--app': { names: ['apps'] },
   '--backend': { names: ['backend-ids'] },
   '--certificate': { names: ['certificates'] },
   '--listener': { names: ['listeners'] },
@@ -54,6 +55,7 @@ export function argumentValues(command: Command, argument: Argument, operands: r
 }
 
 function namesOfKind(kind: string | undefined): Values {
+  if (kind === 'app' || kind === 'apps') return { names: ['apps'] };
   if (kind === 'backends') return { names: ['backends'] };
   return { names: LIST_NAMES.filter((list) => list === kind || KIND_OF[list] === kind) };
 }

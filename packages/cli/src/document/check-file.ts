@@ -5,8 +5,7 @@ import { type ConfigFiles, ConfigSource, printWarnings, readConfigFiles } from '
 import { checkSettingsFile, isSettingsFile } from './settings-file.ts';
 
 /** Prints the warnings and throws the errors. Without a client, it works offline. */
-export function checkFile(path: string, client: ApiClient | null, expandEnv?: boolean): Promise<DocumentCheck> {
-  const files = readConfigFiles(path);
+export function checkFile(files: ConfigFiles, client: ApiClient | null, expandEnv?: boolean): Promise<DocumentCheck> {
   return isSettingsFile(files) ? validateSettings(files) : validate(new ConfigSource(files, { expandEnv }), client);
 }
 

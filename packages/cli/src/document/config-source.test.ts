@@ -167,7 +167,7 @@ it.each(['pools: [', '', '- a'])(
 );
 
 it('checks node settings and the initial configuration that they name', async () => {
-  const check = () => errorsOf(() => checkFile(join(directory, 'node.yaml'), null));
+  const check = () => errorsOf(() => checkFile(readConfigFiles(join(directory, 'node.yaml')), null));
   write({ 'node.yaml': 'nodeId: n1\napi-listen: a\ndrainMs: soon' });
   expect(await check()).toEqual([
     'node.yaml:2:1: api-listen: unknown setting; did you mean apiListen?',

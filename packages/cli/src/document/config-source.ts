@@ -1,4 +1,8 @@
-/** Reads a configuration from a file, a directory or standard input, and reports problems at their location in it. */
+/**
+ * Reads a configuration from a file, a directory or standard input, and reports problems at their location in it.
+ *
+ * @entry It loads the YAML libraries, which most commands do not need.
+ */
 import { readdirSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { type ErrorDetail, errorText, EXIT, FlotillaError, isObject, oneLine, UNIT_ADVICE } from '@flotilla/shared';
@@ -71,22 +75,35 @@ function syntaxError(error: unknown, text: string): Omit<Located, 'path'> {
   if (!(error instanceof YamlSyntaxError)) return { message: errorText(error) };
   const { position, reason } = error;
   const line = text.split('\n')[(position?.line ?? 0) - 1] ?? '';
-  const advice = /[[{].*\$\{/.test(line) ? '; inside [ ] and { }, a value with ${…} needs quotes' : '';
-  return { ...position, message: `invalid YAML: ${reason}${advice}` };
+  return { ...position, message: `invalid YAML: ${reason}${syntaxAdvice(reason, line)}` };
 }
 
-export function refuse(
+function syntaxAdvice(reason: string, line: string): string {
+  if (reason.startsWith('Only one document')) return '; put each into a file of its own, and name their directory';
+  return /[[{].*\$\{/.test(line) ? '; inside [ ] and { }, a value with ${…} needs quotes' : '';
+}
+
+interface RefusalOptions {
+  readonly subject?: string;
+  readonly code?: RefusalCode | undefined;
+}
+
+export function refuse(errors: readonly Located[], options?: RefusalOptions): void {
+  if (errors.length > 0) throw refusal(errors, options);
+}
+
+export function refusal(
   errors: readonly Located[],
-  { subject = 'the configuration', code = 'INVALID_CONFIG' }: { subject?: string; code?: RefusalCode | undefined } = {},
-): void {
-  if (errors.length === 0) return;
+  { subject = 'the configuration', code = 'INVALID_CONFIG' }: RefusalOptions = {},
+): FlotillaError {
   const message = `${subject} has ${errors.length} error${errors.length === 1 ? '' : 's'}`;
   const details = errors.map(withLocation);
-  throw new FlotillaError(code, message, { details, hint: 'Correct the errors listed above.' });
+  return new FlotillaError(code, message, { details, hint: 'Correct the errors listed above.' });
 }
 
 export function printWarnings(warnings: readonly Located[]): void {
-  for (const warning of warnings) remark(oneLine(`warning: ${locationText(warning)}: ${warning.message}`));
+  for (const warning of warnings)
+    remark(oneLine(['warning', locationText(warning), warning.message].filter((part) => part !== '').join(': ')));
 }
 
 interface SourceOptions {
@@ -172,6 +189,10 @@ export class ConfigSource {
     );
     printWarnings(located);
     this.warnings.push(...located);
+  }
+
+  locate(detail: ErrorDetail): Located {
+    return locate(this.#files, detail);
   }
 
   #locate(details: readonly ErrorDetail[], merge?: Merge): Located[] {

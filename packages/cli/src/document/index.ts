@@ -1,6 +1,7 @@
 /** Reads configuration documents. What needs the schemas, which are slow to load, is imported on demand. */
 import type { Command } from 'commander';
 
+export * from './app-files.ts';
 export type { Decision } from './apply-rule.ts';
 export type { Comparison } from './concurrent-changes.ts';
 export type { ConfigFiles, ConfigSource, Merge } from './config-source.ts';
@@ -16,7 +17,7 @@ export const loadConfigSource = () => import('./config-source.ts');
 /** Adds the argument and the options of a command that reads a configuration. */
 export function withConfigSource(command: Command): Command {
   return command
-    .argument('<file>', 'YAML or JSON file, a directory of such files, or - for standard input')
+    .argument('<file>', 'cluster file or app in YAML or JSON, a directory of such files, or - for standard input')
     .option('--expand-env', 'substitute ${NAME} and ${NAME:-default} with environment variables')
     .option('--no-expand-env', 'use ${NAME} as written, without a warning');
 }

@@ -1,4 +1,8 @@
-/** Translates the paths in errors and warnings to the file, line and column where the value is written. */
+/**
+ * Translates the paths in errors and warnings to the file, line and column where the value is written.
+ *
+ * @entry It loads the YAML libraries, which most commands do not need.
+ */
 import { isDeepStrictEqual } from 'node:util';
 import { type ErrorDetail, isObject } from '@flotilla/shared';
 import { FILE_FIELDS, invisibleCause, Positions, type Step } from '@flotilla/shared/yaml';
@@ -22,14 +26,14 @@ const STEP = /\[(\d+)\]|\[("(?:[^"\\\p{Cc}]|\\["\\bfnrt]|\\u[\da-f]{4})*")\]|([^
 /** A reference to another item, as in `is already the name of pools[0]`. */
 const MENTION = /(?<= )(?:listeners|pools|certificates|secrets|steering(?:\.\w+)+)\[\d+\](?:\.\w+|\[\d+\])*/g;
 
-function stepsOf(path: string): Step[] {
+export function stepsOf(path: string): Step[] {
   return Array.from(path.matchAll(STEP), ([, index, quoted, name = '']) => {
     if (index !== undefined) return Number(index);
     return quoted === undefined ? name : (JSON.parse(quoted) as string);
   });
 }
 
-function pathOf(steps: readonly Step[]): string {
+export function pathOf(steps: readonly Step[]): string {
   const isName = (step: Step): boolean => typeof step === 'string' && /^[\w$-]+$/.test(step);
   return steps
     .map((step) => (isName(step) ? `.${step}` : `[${JSON.stringify(step)}]`))

@@ -119,6 +119,12 @@ describe('sources', () => {
     expect(resolveValid({ ...initial, FLOTILLA_DATA_DIR: directory }).initialConfig).toEqual({ pools: [] });
   });
 
+  it('rejects an app as the initial configuration, and says how to add it', () => {
+    const initial = { FLOTILLA_DATA_DIR: directory, FLOTILLA_INITIAL_CONFIG: join(directory, 'shop.yaml') };
+    writeFileSync(initial.FLOTILLA_INITIAL_CONFIG, 'app: shop\nhosts: [shop.test]\n');
+    expect(errorsOf(initial)).toEqual([expect.stringMatching(/^FLOTILLA_INITIAL_CONFIG: is an app.*flotilla apply$/)]);
+  });
+
   it('accepts lists and mappings in the settings file', () => {
     const path = file(
       'nodeId: n2\npeers: { n1: "10.0.0.1:7500", n2: "10.0.0.2:7500" }\napiTokens: ["admin:a", "viewer:b"]\n',

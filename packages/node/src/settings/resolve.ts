@@ -13,6 +13,7 @@ import {
   errorText,
   HOLDABLE_VERSIONS,
   type HostPort,
+  isObject,
   isWildcard,
   parseDurationMs,
   PROXY_IO,
@@ -345,6 +346,8 @@ class Reader {
     try {
       const document = parseYaml(file.text);
       if (file.error !== null && isNeeded) this.report(key, file.error);
+      if (isNeeded && isObject(document) && 'app' in document)
+        this.report(key, 'is an app, not a cluster file; start without it, and add the app with flotilla apply');
       return document;
     } catch (error) {
       this.report(key, file.error ?? errorText(error));

@@ -59,7 +59,7 @@ export const AppSchema = closed(
       Type.Union([port('The port for HTTP and the redirect to HTTPS. If null, there is only HTTPS.'), Type.Null()]),
       DEFAULT_PORTS.http,
     ),
-    httpsPort: withDefault(port('The port for HTTPS.'), DEFAULT_PORTS.https),
+    httpsPort: withDefault(port('The port on which clients connect with TLS.'), DEFAULT_PORTS.https),
     address: orNull(text('Selects the listeners of this IP address or virtual address, if a port has several.')),
     listener: orNull(
       closed(

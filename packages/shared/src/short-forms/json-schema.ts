@@ -32,10 +32,13 @@ const DEFINITIONS = {
   boolean: anyCase([...BOOLEANS.keys()]),
 };
 
-export function editorSchema(schema: object): Json {
+/** With `appSchema`, a file that has the key `app` is checked against that instead. */
+export function editorSchema(schema: object, appSchema?: object): Json {
+  const cluster = convert(schema, '', true);
+  const whole = appSchema === undefined ? cluster : eitherFile(cluster, convert(appSchema, '', true));
   // Filters and their conditions occur in many places. Defining each object once makes the schema much smaller.
   const names = new Map<string, string>();
-  const root = JSON.parse(JSON.stringify(convert(schema, '', true)), (key, value: unknown) => {
+  const root = JSON.parse(JSON.stringify(whole), (key, value: unknown) => {
     if (key === '' || !isObject(value) || value['additionalProperties'] !== false) return value;
     const text = JSON.stringify(value);
     if (!names.has(text)) names.set(text, `object${names.size + 1}`);
@@ -47,6 +50,19 @@ export function editorSchema(schema: object): Json {
     title: 'Flotilla configuration',
     ...root,
     definitions: { ...DEFINITIONS, ...objects },
+  };
+}
+
+/** The fields of a cluster file stay at the top level, where programs that read the schema expect them. */
+function eitherFile({ additionalProperties, ...cluster }: Json, app: Json): Json {
+  const { type, properties, patternProperties } = cluster;
+  const known = Object.fromEntries(Object.keys(properties as Json).map((name) => [name, {}]));
+  return {
+    ...cluster,
+    if: { required: ['app'] },
+    // oxlint-disable-next-line unicorn/no-thenable -- this is a keyword of JSON Schema
+    then: app,
+    else: { type, properties: known, patternProperties, additionalProperties },
   };
 }
 

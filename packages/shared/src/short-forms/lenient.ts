@@ -61,8 +61,9 @@ class Converter {
   object(node: SchemaNode, given: Fields, isAnnotated: boolean): Fields {
     const { properties } = node;
     if (properties === undefined) return given;
+    const outerUsesTls = this.#usesTls;
     if ('upstream' in properties) this.#usesTls = poolUsesTls(given, this.#storedUsesTls);
-    return this.#children(node, given, (property, value, step) => {
+    const converted = this.#children(node, given, (property, value, step) => {
       const field = step as string;
       if (field === 'address' && typeof value === 'string' && isBackend(node))
         return this.#accept(canonicalAddress(value, this.#usesTls), value);
@@ -72,6 +73,9 @@ class Converter {
         this.#refuse('is read only by the commands apply, diff and validate; nodes need certPem and keyPem');
       return value;
     }) as Fields;
+    // An app has backends of its own, which may follow its further pools.
+    this.#usesTls = outerUsesTls;
+    return converted;
   }
 
   /** Converts the items or fields of a value, and tracks their paths for error messages. */

@@ -1,10 +1,15 @@
 /** The `apply` and `diff` commands: their options and help. */
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { apiCommand, waitOption } from '../../command-base/index.ts';
-import { loadConfigSource, strictOption, withConfigSource } from '../../document/index.ts';
+import { EXIT } from '@flotilla/shared';
+import { type AppApplyOptions, loadApplyApps, takeOverOption } from '../../apps/index.ts';
+import { CliError } from '../../cli-error.ts';
+import { apiCommand, duration, waitOption } from '../../command-base/index.ts';
+import { hasApps, loadConfigSource, strictOption, withConfigSource } from '../../document/index.ts';
 import { withGuardOptions } from '../../guards/index.ts';
 import { examples } from '../../invocation.ts';
 import { applyClusterFile, type ApplyOptions, diffClusterFile, type DiffOptions } from './apply-cluster.ts';
+
+const CERTIFICATE_WAIT_MS = 120_000;
 
 const commitOption = (): Option =>
   new Option(
@@ -17,7 +22,7 @@ const commitOption = (): Option =>
 
 export function applyCommand(): Command {
   const apply = withConfigSource(
-    apiCommand('apply', 'Replace the configuration with a file, after showing the changes'),
+    apiCommand('apply', 'Make an app or the whole configuration equal to a file, after showing the changes'),
   )
     .option('-y, --yes', 'do not ask for confirmation')
     .option('--dry-run', 'show the changes without applying them')
@@ -30,19 +35,30 @@ export function applyCommand(): Command {
       '--force',
       'apply even if a node lacks a plug-in or cannot open a port, no node could keep an address, or steering.bgp names a node that has not joined',
     )
+    .addOption(takeOverOption())
+    .addOption(
+      new Option('--timeout <time>', 'how long to wait for the certificates of apps; 0 does not wait')
+        .default(CERTIFICATE_WAIT_MS, '2m')
+        .argParser(duration()),
+    )
     .addOption(strictOption())
     .addOption(commitOption())
     .addOption(waitOption());
   return withGuardOptions(apply)
-    .action(async (file: string, options: ApplyOptions, command: Command) => {
+    .action(async (file: string, options: ApplyOptions & AppApplyOptions, command: Command) => {
       const { readConfigFiles } = await loadConfigSource();
-      // Since 0.1.0, apply exits with 1 for a file that cannot be parsed. For diff, 1 would mean differences.
-      await applyClusterFile(readConfigFiles(file, 'BAD_REQUEST'), options, command);
+      // Scripts expect apply to exit with 1 for a file that cannot be parsed. For diff, 1 would mean differences.
+      const files = readConfigFiles(file, 'BAD_REQUEST');
+      if (hasApps(files)) return (await loadApplyApps()).applyApps(files, options, command);
+      rejectAppOptions(file, command);
+      return applyClusterFile(files, options, command);
     })
     .addHelpText(
       'after',
-      `${examples('apply cluster.yaml', 'apply cluster.yaml --guard 60s', 'apply --yes - < cluster.yaml', 'apply --expand-env conf.d')}
-A file saved with \`get config\` records its revision. If the configuration has changed since then, apply shows both
+      `${examples('apply shop.yaml', 'apply cluster.yaml --guard 60s', 'apply --yes - < cluster.yaml', 'apply --expand-env conf.d')}
+A file with the key \`app\` changes only that app. If that would undo the edits of others, it needs a confirmation, --merge or
+--overwrite. A directory applies all its apps at once, and deletes none. Any other file is a cluster file.
+A cluster file saved with \`get config\` records its revision. If the configuration has changed since then, apply shows both
 sets of changes and offers to merge them. With --yes it fails instead, unless you add --merge or --overwrite.
 The file's own earlier versions do not count as such changes. If apply cannot tell them apart, as in a shallow clone that
 has skipped commits, it fails. So does --merge for a cluster file without a revision, and on a conflict with --yes.
@@ -56,12 +72,25 @@ If it finds no changes, it reports the result of the guards of the current confi
     );
 }
 
+function rejectAppOptions(file: string, command: Command): void {
+  const given = command.options.find(
+    (option) =>
+      ['--take-over', '--timeout'].includes(option.long ?? '') &&
+      command.getOptionValueSource(option.attributeName()) === 'cli',
+  );
+  if (given === undefined) return;
+  const name = file === '-' ? 'the input' : file;
+  throw new CliError(EXIT.usage, `${given.long} is for apps, but ${name} has no key "app"; omit the option`);
+}
+
 export function diffCommand(): Command {
   return withConfigSource(apiCommand('diff', 'Show what apply would change; exits with 1 if file and cluster differ'))
     .addOption(commitOption())
     .action(async (file: string, options: DiffOptions, command: Command) => {
       const { readConfigFiles } = await loadConfigSource();
-      await diffClusterFile(readConfigFiles(file), options, command);
+      const files = readConfigFiles(file);
+      const diff = hasApps(files) ? (await loadApplyApps()).diffApps : diffClusterFile;
+      await diff(files, options, command);
     })
-    .addHelpText('after', examples('diff cluster.yaml'));
+    .addHelpText('after', examples('diff shop.yaml', 'diff cluster.yaml'));
 }

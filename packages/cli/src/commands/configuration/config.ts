@@ -4,10 +4,12 @@
 import { type Command, InvalidArgumentError } from 'commander';
 import { EXIT, KIND_OF, LIST_NAMES } from '@flotilla/shared';
 import { omitDefaults } from '@flotilla/shared/yaml';
+import { listApps, loadOperateApp, showApp } from '../../apps/index.ts';
 import { CliError } from '../../cli-error.ts';
 import { type ApiClient, joinQueries, LOCAL_READ, type Query } from '../../client/index.ts';
 import {
   apiCommand,
+  type ApiContext,
   apiContext,
   confirmOnTerminal,
   numberBetween,
@@ -56,8 +58,25 @@ function resourcePath(kind: string, name: string | undefined): string {
   if (first === 'backends') throw new CliError(EXIT.usage, 'specify the pool: backends POOL or backends POOL/ID');
   throw new CliError(
     EXIT.usage,
-    `unknown kind "${kind}": use config, listeners, routes, pools, backends, certificates or secrets`,
+    `unknown kind "${kind}": use config, apps, listeners, routes, pools, backends, certificates or secrets`,
   );
+}
+
+/** Returns the name in `app shop` or `apps/shop`, '' if there is none, and null for another kind. */
+function appName(kind: string, name: string | undefined): string | null {
+  const [first, ...rest] = [...kind.split('/'), name ?? ''].filter((part) => part !== '');
+  return first === 'app' || first === 'apps' ? rest.join('/') : null;
+}
+
+function getApp(
+  context: ApiContext,
+  name: string,
+  { local, revision, omitDefaults: omits }: GetOptions,
+): Promise<void> {
+  if (revision !== undefined) throw new CliError(EXIT.usage, '--revision is for `get config` only');
+  if (omits === true) remark('--omit-defaults is not needed: an app is stored without its defaults.');
+  if (name === '') return listApps(context, local === true);
+  return showApp(context, name, local === true);
 }
 
 /** Converts `api/b1` to the path parameters of that backend. */
@@ -84,13 +103,19 @@ export function checkNames(names: readonly string[]): void {
 
 function getCommand(): Command {
   return apiCommand('get', 'Show the configuration or part of it')
-    .argument('<kind>', 'config, listeners, routes, pools, backends, certificates or secrets')
-    .argument('[name]', 'resource name; for backends, POOL or POOL/ID; for routes, LISTENER/NAME')
+    .argument('<kind>', 'config, apps, listeners, routes, pools, backends, certificates or secrets')
+    .argument(
+      '[name]',
+      'resource name; for backends, POOL or POOL/ID; for routes, LISTENER/NAME; for apps, also a host',
+    )
     .option('--local', 'show the local state of the queried node, without asking the leader')
     .option('--revision <number>', 'show an earlier revision from `flotilla history` (config only)', wholeNumber)
     .option('--omit-defaults', 'leave out fields that have their default value (config only)')
     .action(async (kind: string, name: string | undefined, options: GetOptions, command: Command) => {
-      const { client, format } = apiContext(command);
+      const context = apiContext(command);
+      const { client, format } = context;
+      const app = appName(kind, name);
+      if (app !== null) return getApp(context, app, options);
       const path = resourcePath(kind, name);
       const query = options.local === true ? LOCAL_READ : {};
       const isFullConfig = path === '/v1/config';
@@ -123,6 +148,7 @@ function getCommand(): Command {
         'get config > cluster.yaml',
         'get config --omit-defaults',
         'get config --revision 42',
+        'get app shop > shop.yaml',
         'get pools api',
         'get backends api/b1 --output json',
       ),
@@ -143,8 +169,8 @@ async function showOrigin(client: ApiClient, revision: string | null, query: Que
 }
 
 function deleteCommand(): Command {
-  const remove = apiCommand('delete', 'Delete a listener, route, pool, backend, certificate or secret')
-    .argument('<kind>', 'listeners, routes, pools, backends, certificates or secrets')
+  const remove = apiCommand('delete', 'Delete an app, listener, route, pool, backend, certificate or secret')
+    .argument('<kind>', 'apps, listeners, routes, pools, backends, certificates or secrets')
     .argument('<name>', 'resource name; for backends, POOL/ID; for routes, LISTENER/NAME')
     .option('-y, --yes', 'do not ask for confirmation (implied without a terminal)')
     .addOption(waitOption());
@@ -152,6 +178,11 @@ function deleteCommand(): Command {
     .action(async (kind: string, name: string, options: GuardOptions & { yes?: boolean }, command: Command) => {
       const context = apiContext(command);
       const { client } = context;
+      const app = appName(kind, name);
+      if (app !== null) {
+        checkNames([app]);
+        return (await loadOperateApp()).deleteApp(context, app, options);
+      }
       if (kind === 'backends') poolAndBackend(name);
       const path = resourcePath(kind, name);
       const query = joinQueries({ wait: options.wait }, await guardQuery(client, options));
@@ -165,7 +196,7 @@ function deleteCommand(): Command {
       const sentence = body.changed ? `revision ${body.revision}` : 'already deleted';
       await showWritten(context, sentence, body, { ...guarding, concerns });
     })
-    .addHelpText('after', examples('delete backends api/b3', 'delete listeners web'));
+    .addHelpText('after', examples('delete app shop', 'delete backends api/b3', 'delete listeners web'));
 }
 
 function routeCommand(): Command {

@@ -1,6 +1,7 @@
 /** `flotilla rollback`: previews and restores an earlier revision of the configuration. */
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import { type DryRunResponse, EXIT } from '@flotilla/shared';
+import { appOption, type DecisionOptions, loadOperateApp, takeOverOption } from '../../apps/index.ts';
 import { CliError } from '../../cli-error.ts';
 import { type ApiClient, ApiError, joinQueries } from '../../client/index.ts';
 import { apiCommand, apiContext, confirm, waitOption, wholeNumber } from '../../command-base/index.ts';
@@ -8,7 +9,8 @@ import { type GuardOptions, guardQuery, showWritten, withGuardOptions } from '..
 import { examples } from '../../invocation.ts';
 import { remark, remarkWarnings, show, showDone } from '../../output/index.ts';
 
-interface Options extends GuardOptions {
+interface Options extends GuardOptions, DecisionOptions {
+  readonly app?: string;
   readonly yes?: boolean;
   readonly dryRun?: boolean;
   readonly exact?: boolean;
@@ -20,15 +22,32 @@ interface Body {
 }
 
 export function rollbackCommand(): Command {
-  const rollback = apiCommand('rollback', 'Restore an earlier revision of the configuration, after showing the changes')
-    .argument('<revision>', 'revision from `flotilla history`', wholeNumber)
+  const rollback = apiCommand(
+    'rollback',
+    'Restore an earlier revision of the configuration or of an app, after showing the changes',
+  )
+    .argument(
+      '[revision]',
+      'revision from `flotilla history`; with --app, the default is its previous version',
+      wholeNumber,
+    )
+    .addOption(appOption('restore only this app'))
     .option('-y, --yes', 'do not ask for confirmation (implied without a terminal)')
     .option('--dry-run', 'show the changes without applying them')
     .option('--exact', 'also restore certificates, secrets and backend states (draining, maintenance)')
+    .option('--merge', 'keep the edits that were made to the app without its file')
+    .addOption(new Option('--overwrite', 'discard those edits').conflicts('merge'))
+    .addOption(takeOverOption())
     .addOption(waitOption());
   return withGuardOptions(rollback)
-    .action(async (revision: number, options: Options, command: Command) => {
+    .action(async (revision: number | undefined, options: Options, command: Command) => {
       const context = apiContext(command);
+      if (options.app !== undefined)
+        return (await loadOperateApp()).rollBackApp(context, options.app, revision, options);
+      if (revision === undefined)
+        throw new CliError(EXIT.usage, "missing required argument 'revision'; name one, or an app with --app");
+      if (options.merge || options.overwrite || options.takeOver)
+        throw new CliError(EXIT.usage, '--merge, --overwrite and --take-over need --app');
       const { client, format } = context;
       // The cluster's default guard does not apply to a rollback.
       const guarding = { ...options, guard: options.guard ?? (false as const) };
@@ -54,7 +73,7 @@ export function rollbackCommand(): Command {
     })
     .addHelpText(
       'after',
-      `${examples('rollback 42', 'rollback 42 --yes', 'rollback 42 --exact')}
+      `${examples('rollback 42', 'rollback 42 --yes --exact', 'rollback --app shop')}
 Certificates, secrets and backend states (draining, maintenance) keep their current values unless you add --exact.
 `,
     );

@@ -7,10 +7,11 @@ import { jsonText, show } from '../../output/index.ts';
 export function registerSchema(program: Command): void {
   program
     .command('schema')
-    .description('Print the JSON Schema of the configuration, for editors')
+    .description('Print the JSON Schema of cluster files and apps, for editors')
     .action(async () => {
       const { ConfigSchema } = await import('@flotilla/shared/schema');
-      show(jsonText(editorSchema(ConfigSchema), 2));
+      const { AppSchema } = await import('@flotilla/shared/apps');
+      show(jsonText(editorSchema(ConfigSchema, AppSchema), 2));
     })
     .addHelpText(
       'after',

@@ -4,8 +4,16 @@
  */
 import type { Command } from 'commander';
 import { oneLine } from '@flotilla/shared';
+import { loadCheckApps } from '../../apps/index.ts';
 import { apiCommand, apiContext } from '../../command-base/index.ts';
-import { loadCheckFile, rejectWarnings, strictOption, withConfigSource } from '../../document/index.ts';
+import {
+  hasApps,
+  loadCheckFile,
+  loadConfigSource,
+  rejectWarnings,
+  strictOption,
+  withConfigSource,
+} from '../../document/index.ts';
 import { examples } from '../../invocation.ts';
 import { type OutputFormat, remark, showDone } from '../../output/index.ts';
 
@@ -17,13 +25,14 @@ interface ValidateOptions {
 
 export function registerValidate(program: Command): void {
   program.addCommand(
-    withConfigSource(apiCommand('validate', 'Check a configuration or the settings of a node; works offline'))
+    withConfigSource(apiCommand('validate', 'Check a configuration, an app or the settings of a node; works offline'))
       .addOption(strictOption())
       .action(async (file: string, { expandEnv, strict, output }: ValidateOptions, command: Command) => {
         const isNodeNamed = command.getOptionValueSource('server') !== 'default';
         const client = isNodeNamed ? apiContext(command).client : null;
-        const { checkFile } = await loadCheckFile();
-        const { warnings, notChecked } = await checkFile(file, client, expandEnv);
+        const files = (await loadConfigSource()).readConfigFiles(file);
+        const check = hasApps(files) ? (await loadCheckApps()).checkApps : (await loadCheckFile()).checkFile;
+        const { warnings, notChecked } = await check(files, client, expandEnv);
         if (strict === true) rejectWarnings(warnings);
         if (notChecked.length > 0)
           remark('Not checked, because it depends on the cluster (use --server to ask a node):');

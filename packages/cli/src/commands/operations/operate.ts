@@ -1,6 +1,7 @@
 /** Commands that operate a running cluster: `drain`, `undrain`, `maintenance`, `transfer` and `backup`. */
 import type { Command } from 'commander';
 import { type Config, type DrainStatus, errorText, EXIT } from '@flotilla/shared';
+import { appOption, loadOperateApp } from '../../apps/index.ts';
 import { CliError } from '../../cli-error.ts';
 import { type ApiClient, ApiError, type MayLack, mayStop, stopText } from '../../client/index.ts';
 import { apiCommand, apiContext, duration, readWithLocalFallback } from '../../command-base/index.ts';
@@ -156,17 +157,30 @@ async function endDrain(client: ApiClient, id: string): Promise<{ readonly body:
 }
 
 function maintenanceCommand(): Command {
-  return apiCommand('maintenance', 'Stop all requests to a backend, including those of sticky sessions')
-    .argument('<pool/backend>', 'backend, e.g. api/b1', poolAndBackend)
-    .option('--end', 'return the backend to service')
+  return apiCommand('maintenance', 'Stop all requests to a backend or an app, including those of sticky sessions')
+    .argument('[pool/backend]', 'backend, e.g. api/b1', poolAndBackend)
+    .addOption(appOption('respond to all requests of this app with 503 and a page').conflicts(['wait', 'timeout']))
+    .option('--end', 'return the backend or the app to service')
     .option('--wait', 'wait until no node has work open at the backend, or with --end, until all use it')
     .addOption(timeoutOption('how long --wait may take'))
-    .action(async (target: string, options: WaitOptions & { end?: boolean }, command: Command) => {
-      await changeBackend(apiContext(command), target, options.end === true ? 'enabled' : 'maintenance', options);
-    })
+    .action(
+      async (target: string | undefined, options: WaitOptions & { end?: boolean; app?: string }, command: Command) => {
+        const { app, end } = options;
+        if (target !== undefined && app === undefined)
+          return changeBackend(apiContext(command), target, end === true ? 'enabled' : 'maintenance', options);
+        if (target !== undefined || app === undefined)
+          throw new CliError(EXIT.usage, 'name either a backend as POOL/BACKEND, or an app with --app');
+        return (await loadOperateApp()).setAppMaintenance(apiContext(command), app, end !== true);
+      },
+    )
     .addHelpText(
       'after',
-      examples('maintenance api/b1 --wait', 'maintenance api/b1 --end', 'drain api/b1   # keeps its sessions'),
+      examples(
+        'maintenance api/b1 --wait',
+        'maintenance api/b1 --end',
+        'maintenance --app shop',
+        'drain api/b1   # keeps its sessions',
+      ),
     );
 }
 

@@ -1,0 +1,235 @@
+/** Applies or compares the files of apps. Only these apps change, unless a directory has parts of a cluster file too. */
+import type { Command } from 'commander';
+import { type AppDryRunResponse, type AppOutcome, EXIT, type Guard } from '@flotilla/shared';
+import { CliError } from '../cli-error.ts';
+import { type ApiClient, joinQueries } from '../client/index.ts';
+import { type ApiContext, apiContext, confirm } from '../command-base/index.ts';
+import { type ConfigFiles, rejectWarnings } from '../document/index.ts';
+import { awaitVerdict, followGuard, type GuardOptions, guardQuery, isRejected, whenWritten } from '../guards/index.ts';
+import { renderDiff } from '../output/diff.ts';
+import { colors, remark, renderValue, show, showDone } from '../output/index.ts';
+import {
+  type DecisionOptions,
+  decisionQuery,
+  describeDecisions,
+  openDecisions,
+  questionFor,
+  rejectConflicts,
+  rejectOpenDecisions,
+} from './decisions.ts';
+import { AppInput } from './input.ts';
+import { awaitCertificates, reportHosts } from './serving.ts';
+import { dryRunApps } from './requests.ts';
+
+export interface AppApplyOptions extends GuardOptions, DecisionOptions {
+  readonly expandEnv?: boolean;
+  readonly commit?: string;
+  readonly yes?: boolean;
+  readonly dryRun?: boolean;
+  readonly exact?: boolean;
+  readonly force?: boolean;
+  readonly strict?: boolean;
+  readonly timeout: number;
+  readonly wait: string;
+}
+
+/** One run of `apply`. */
+interface Run {
+  readonly context: ApiContext;
+  readonly input: AppInput;
+  readonly options: AppApplyOptions;
+  /** The query parameters of all its writes. */
+  readonly query: string;
+  readonly print: (text: string) => void;
+}
+
+function readInput(files: ConfigFiles, options: Partial<AppApplyOptions>): AppInput {
+  const input = new AppInput(files, options.expandEnv);
+  const option = options.merge ? '--merge' : options.commit === undefined ? null : '--commit';
+  if (input.cluster !== null && option !== null)
+    throw new CliError(
+      EXIT.usage,
+      `${option} cannot work for the cluster's part of ${files.path}, which replaces what the cluster has. Keep the apps in a directory of their own`,
+    );
+  if (options.commit !== undefined)
+    remark('--commit is not needed for apps: the cluster remembers each by its name, and does not look at Git.');
+  return input;
+}
+
+/** The parameters that a write shares with its dry run. */
+function contentQuery({ cluster }: AppInput, { force, exact }: Partial<AppApplyOptions>): string {
+  return joinQueries({ force, exact, keep: cluster === null || exact ? undefined : 'certificates,states' });
+}
+
+async function preview(
+  client: ApiClient,
+  input: AppInput,
+  options: Partial<AppApplyOptions>,
+): Promise<AppDryRunResponse> {
+  const query = joinQueries(contentQuery(input, options), decisionQuery(options));
+  const body = await input.withLocations(dryRunApps(client, await input.body(), query));
+  // Other apps always stay, so they are no difference between the files and the cluster.
+  const kept = body.kept.filter((path) => !/^apps\.[^.]+$/.test(path));
+  if (kept.length > 0)
+    remark(`Keeping the current values (add --exact to replace them):\n${kept.map((path) => `  ${path}`).join('\n')}`);
+  input.warn(body.warnings);
+  return { ...body, kept };
+}
+
+/** The stored version of an app can change while its resources do not, for example if the file adopts an edit. */
+const changesAnything = ({ changed, apps }: AppDryRunResponse): boolean =>
+  changed || apps.some(({ change }) => change !== 'unchanged');
+
+/** Returns the changes, after the edits and the sites that they concern. */
+function describe(body: AppDryRunResponse): string {
+  const decisions = describeDecisions(body.apps);
+  const changes = renderDiff(body.diff);
+  if (changes !== '') return [...decisions, ...(decisions.length > 0 ? ['Changes:'] : []), changes].join('\n');
+  const stored = body.apps.filter(({ change }) => change !== 'unchanged');
+  const lines = stored.map(({ name }) => `~ app ${name}: its file is new, but its resources stay as they are`);
+  return [...decisions, ...lines].join('\n');
+}
+
+function summaryOf(revision: number, apps: readonly AppOutcome[]): string {
+  const groups = Map.groupBy(apps, ({ change }) => change);
+  groups.delete('unchanged');
+  const parts = [...groups].map(([change, group]) => `${change} app ${group.map(({ name }) => name).join(', ')}`);
+  return [`revision ${revision}`, parts.join('; ')].filter((part) => part !== '').join(': ');
+}
+
+export async function applyApps(files: ConfigFiles, options: AppApplyOptions, command: Command): Promise<void> {
+  const context = apiContext(command);
+  const { client, format } = context;
+  const input = readInput(files, options);
+  const query = joinQueries({ wait: options.wait }, await guardQuery(client, options));
+  // Keep stdout clean for JSON and YAML. A user who is prompted still sees the changes on stderr.
+  const print = format === 'table' ? show : remark;
+  const planned = await preview(client, input, options);
+  if (options.strict === true) rejectWarnings(input.warnings);
+  const open = openDecisions(planned.apps, options);
+  const isOpen = Object.keys(open).length > 0;
+  const text = describe(planned);
+  if (text !== '' && (format === 'table' || options.yes !== true || isOpen)) print(text);
+  rejectConflicts(planned.apps, options);
+  const isNeeded = changesAnything(planned);
+  if (options.dryRun === true) return showDone(format, isNeeded ? 'nothing was changed' : 'no changes', planned);
+  const run = { context, input, options, query, print };
+  if (!isNeeded) {
+    if (format === 'table') show('no changes');
+    return finish(run, planned, planned);
+  }
+  if (options.yes === true || !process.stdin.isTTY) rejectOpenDecisions(planned.apps, open);
+  if (options.yes !== true && !(await confirm(questionFor('Apply these changes', open))))
+    throw new CliError(EXIT.failure, 'nothing was changed');
+  // The preconditions ensure that exactly the previewed changes are applied. Apps do not depend on the revision.
+  const writing = client.call('POST /v1/apps', {
+    query: joinQueries(
+      query,
+      contentQuery(input, options),
+      { ifVersion: planned.version },
+      decisionQuery({ ...options, ...open }),
+    ),
+    yaml: JSON.stringify(await input.body()),
+    ...(input.cluster && { ifMatch: String(planned.revision) }),
+  });
+  const { apps, kept } = planned;
+  const written = { apps, kept, ...(await input.withLocations(whenWritten(client, writing, planned.revision))) };
+  if (format === 'table') show(summaryOf(written.revision, written.apps));
+  return finish(run, { ...written, diff: planned.diff }, planned);
+}
+
+type Result = Pick<AppDryRunResponse, 'revision' | 'apps' | 'diff'> & { readonly changed?: boolean };
+
+const isKept = (guard: Guard | null): boolean => guard === null || (guard.endedAt !== null && !isRejected(guard));
+
+/** An earlier run may have made the change, so its guard counts. The guards of other apps must not. Returns the worst. */
+async function joinOwnGuards({ context, options }: Run, { revision, apps }: Result): Promise<Guard | null> {
+  const { client } = context;
+  const { guard: watchMs, confirmWithin, requireHealthy, wait } = options;
+  const results: Guard[] = [];
+  if (wait !== 'commit' && (watchMs !== false || confirmWithin !== undefined)) {
+    const { items } = await client.get('GET /v1/apps');
+    const own = new Set(items.flatMap((item) => (apps.some(({ name }) => name === item.name) ? item.revision : [])));
+    for (const guard of (await client.get('GET /v1/guards')).items)
+      if (own.has(guard.revision) && (guard.endedAt === null || requireHealthy))
+        results.push(await followGuard(context, guard.revision, options));
+  }
+  // Without a guard, this only makes --require-healthy fail.
+  return results.find((guard) => !isKept(guard)) ?? results[0] ?? awaitVerdict(context, { revision }, options);
+}
+
+/** Waits for the guard, the certificates and the backends, and reports what clients get. */
+async function finish(run: Run, first: Result, { diff, kept }: AppDryRunResponse): Promise<void> {
+  const { context, input, options, print } = run;
+  const { client, format } = context;
+  let result = first;
+  const isWhole = kept.length === 0 && result.apps.every(({ edits }) => edits.length === 0);
+  const isRepeated = result.changed === false && input.cluster === null;
+  let guard = await (isRepeated ? joinOwnGuards(run, result) : awaitVerdict(context, result, { ...options, isWhole }));
+  const showResult = (more: object): void => {
+    if (format !== 'table') showDone(format, '', { ...result, ...(guard && { guard }), ...more });
+  };
+  const warnOfRedirects = (): void => {
+    for (const host of result.apps.flatMap(({ deferredRedirects }) => deferredRedirects))
+      remark(colors.yellow(`warning: HTTP still serves ${host}; once it has a certificate, repeat this command`));
+  };
+  const stop = (): void => {
+    if (!isRejected(guard)) warnOfRedirects();
+    showResult(isRejected(guard) ? { problems: guard?.evidence } : {});
+  };
+  // Waiting would use up the time for a confirmation, and a redirect would outlast an undo of its target.
+  if (options.wait === 'commit' || !isKept(guard)) return stop();
+  const waiting = { timeoutMs: options.timeout, print, printsReasons: format === 'table' };
+  const orders = await awaitCertificates(client, input.apps, result.apps, waiting);
+  const ready = result.apps.filter(({ deferredRedirects }) =>
+    deferredRedirects.some((host) => !orders.hosts.has(host)),
+  );
+  const redirected = ready.length === 0 ? null : await addRedirects(run, ready, result.revision);
+  if (redirected !== null) {
+    const apps = result.apps.map((app) => {
+      const { deferredRedirects } = redirected.apps.find(({ name }) => name === app.name) ?? app;
+      return { ...app, deferredRedirects };
+    });
+    result = { ...result, revision: redirected.revision, changed: true, apps };
+    guard = (await awaitVerdict(context, redirected, options)) ?? guard;
+    if (!isKept(guard)) return stop();
+  }
+  warnOfRedirects();
+  const scope = { revision: first.revision, diff, isWholeCluster: input.cluster !== null, uncertified: orders.hosts };
+  const report = await reportHosts(context, result.apps, scope);
+  const failures = [...orders.problems, ...report.faults];
+  showResult({ serving: report.serving, problems: [...report.problems, ...failures] });
+  if (failures.length === 0) return;
+  const advice = 'The change stays in effect, and the cluster keeps trying. To check on it, repeat this command.';
+  throw new CliError(EXIT.failure, [...failures, advice].join('\n'));
+}
+
+/** Applies the apps again, now that they have their certificates. Returns null if it is too late for that. */
+async function addRedirects({ context, input, options, query, print }: Run, ready: AppOutcome[], revision: number) {
+  const { client } = context;
+  const body = { apps: input.apps.filter(({ app }) => ready.some(({ name }) => name === app)) };
+  // What others have changed during the wait must stay: their edits, and newer versions of these apps.
+  const planned = await dryRunApps(client, body, { edits: 'merge', force: options.force });
+  const { items } = await client.get('GET /v1/apps');
+  const isCurrent = ({ app }: (typeof body.apps)[number]): boolean =>
+    items.some((item) => item.name === app && item.revision <= revision);
+  if (!planned.changed || !body.apps.every(isCurrent)) return null;
+  const writing = client.call('POST /v1/apps', {
+    query: joinQueries(query, { edits: 'merge', force: options.force, ifVersion: planned.version }),
+    yaml: JSON.stringify(body),
+  });
+  const written = await whenWritten(client, writing, planned.revision);
+  print(`revision ${written.revision}: HTTP redirects to HTTPS`);
+  return { apps: planned.apps, ...written };
+}
+
+export async function diffApps(files: ConfigFiles, options: Partial<AppApplyOptions>, command: Command): Promise<void> {
+  const { client, format } = apiContext(command);
+  const body = await preview(client, readInput(files, options), {});
+  const text = describe(body);
+  if (format !== 'table') show(renderValue(format, { ...body.diff, apps: body.apps }));
+  else if (text !== '') show(text);
+  if (text === '' && body.kept.length === 0) return;
+  if (text === '') remark('The file differs from the cluster, but only in values that apply does not replace.');
+  process.exitCode = EXIT.failure;
+}

@@ -1,0 +1,68 @@
+/** The commands that read apps: `apps` and `get app`. */
+import type { Command } from 'commander';
+import type { AppSummary } from '@flotilla/shared';
+import { LOCAL_READ, type Query } from '../client/index.ts';
+import { apiCommand, type ApiContext, apiContext, readWithLocalFallback } from '../command-base/index.ts';
+import { examples } from '../invocation.ts';
+import { type Column, remark, renderList, renderValue, show } from '../output/index.ts';
+import { APP_NAME } from './options.ts';
+import { needingApps } from './requests.ts';
+
+const COLUMNS: readonly Column<AppSummary>[] = [
+  { title: 'app', get: ({ name }) => name },
+  { title: 'hosts', get: ({ hosts }) => hosts.map(({ host }) => host).join(', ') },
+  { title: 'backends', get: ({ backends: { up, total } }) => (total === 0 ? null : `${up} of ${total} up`) },
+  { title: 'state', get: stateOf, isOptional: true },
+  { title: 'revision', get: ({ revision }) => revision },
+  { title: 'author', get: ({ author }) => author || 'anonymous' },
+];
+
+function stateOf({ isInMaintenance, isEdited }: AppSummary): string | null {
+  return [...(isInMaintenance ? ['maintenance'] : []), ...(isEdited ? ['edited'] : [])].join(', ') || null;
+}
+
+export function registerApps(program: Command): void {
+  program.addCommand(
+    apiCommand('apps', 'List the apps, which are sites with a file of their own')
+      .option('--local', 'show the local state of the queried node, without asking the leader')
+      .action(({ local }: { local?: boolean }, command: Command) => listApps(apiContext(command), local === true))
+      .addHelpText(
+        'after',
+        `${examples('apps', 'apply shop.yaml', 'get app shop', 'rollback --app shop', 'maintenance --app shop', 'delete app shop')}
+An app is "edited" if its routes, pools or certificates were changed without its file. \`get app\` shows how.
+`,
+      ),
+  );
+}
+
+export async function listApps({ client, format }: ApiContext, isLocal: boolean): Promise<void> {
+  const reading = readWithLocalFallback((call) => client.call('GET /v1/apps', call), {}, isLocal);
+  const value = await needingApps(client, reading);
+  show(renderList(format, { value, rows: value.items, columns: COLUMNS }));
+}
+
+/** Prints a file for `apply`. `target` is the name of an app, or a host. */
+export async function showApp(context: ApiContext, target: string, isLocal: boolean): Promise<void> {
+  const { client } = context;
+  const query = isLocal ? LOCAL_READ : {};
+  if (APP_NAME.test(target)) return showStoredApp(context, target, query);
+  const { parseHost, showRunningSite } = await import('./running-site.ts');
+  const host = parseHost(target);
+  const { items } = await needingApps(client, client.get('GET /v1/apps', { query }));
+  const owner = items.find(({ hosts }) => hosts.some((item) => item.host === host));
+  return owner === undefined ? showRunningSite(context, host, items, query) : showStoredApp(context, owner.name, query);
+}
+
+/** What the file does not say about the app goes to standard error. */
+async function showStoredApp({ client, format }: ApiContext, name: string, query: Query): Promise<void> {
+  const detail = await needingApps(client, client.get('GET /v1/apps/:name', { params: { name }, query }));
+  show(renderValue(format, detail.app));
+  if (detail.isInMaintenance) remark(`App ${name} is in maintenance.`);
+  if (detail.edits.length > 0) {
+    const { renderDiff } = await import('../output/diff.ts');
+    remark(
+      `This is app ${name} as it was applied. It lacks these later edits:\n${renderDiff({ changes: detail.edits })}`,
+    );
+  }
+  if (process.stderr.isTTY) remark(`# versions: ${detail.versions.map(({ revision }) => revision).join(', ')}`);
+}

@@ -1,0 +1,103 @@
+/** Deletes an app, rolls it back, or puts it into maintenance. */
+import { EXIT } from '@flotilla/shared';
+import { CliError } from '../cli-error.ts';
+import { joinQueries } from '../client/index.ts';
+import { type ApiContext, confirm, confirmOnTerminal } from '../command-base/index.ts';
+import { type GuardOptions, guardQuery, showWritten, whenWritten } from '../guards/index.ts';
+import { FLOTILLA } from '../invocation.ts';
+import { renderDiff } from '../output/diff.ts';
+import { remark, remarkWarnings, show, showDone } from '../output/index.ts';
+import {
+  type DecisionOptions,
+  decisionQuery,
+  describeDecisions,
+  openDecisions,
+  questionFor,
+  rejectConflicts,
+  rejectOpenDecisions,
+} from './decisions.ts';
+import { needingApps } from './requests.ts';
+
+export async function deleteApp(
+  context: ApiContext,
+  name: string,
+  options: GuardOptions & { readonly yes?: boolean },
+): Promise<void> {
+  const { client } = context;
+  const params = { name };
+  const guarding = await guardQuery(client, options);
+  const planned = await needingApps(client, client.dryRun('DELETE /v1/apps/:name', { params }));
+  // The other kinds of `delete` print a single line on stdout too.
+  if (planned.diff.changes.length > 0) remark(renderDiff(planned.diff));
+  remarkWarnings(planned);
+  await confirmOnTerminal(`Delete app ${name}?`, options);
+  const query = joinQueries({ wait: options.wait, ifVersion: planned.version }, guarding);
+  const written = await whenWritten(client, client.call('DELETE /v1/apps/:name', { params, query }), planned.revision);
+  await showWritten(context, `revision ${written.revision}: deleted app ${name}`, written, options);
+}
+
+export interface AppRollbackOptions extends GuardOptions, DecisionOptions {
+  readonly yes?: boolean;
+  readonly dryRun?: boolean;
+  readonly exact?: boolean;
+}
+
+/** Without a revision, it restores the version before the current one. */
+export async function rollBackApp(
+  context: ApiContext,
+  name: string,
+  revision: number | undefined,
+  given: AppRollbackOptions,
+): Promise<void> {
+  const { client, format } = context;
+  // The cluster's default guard does not apply to a rollback.
+  const options = { ...given, guard: given.guard ?? (false as const) };
+  const guarding = await guardQuery(client, options);
+  const { exact, wait } = options;
+  const request = { params: { name }, body: { revision } };
+  const trying = client.dryRun('POST /v1/apps/:name/rollback', {
+    ...request,
+    query: joinQueries({ exact }, decisionQuery(options)),
+  });
+  const planned = await needingApps(client, trying);
+  const text = [...describeDecisions(planned.apps), renderDiff(planned.diff)].join('\n');
+  const print = format === 'table' && (options.dryRun === true || process.stdin.isTTY) ? show : remark;
+  if (text !== '') print(text);
+  remarkWarnings(planned);
+  rejectConflicts(planned.apps, options);
+  if (planned.kept.length > 0) remark(`Not restored (to include this, add --exact):\n  ${planned.kept.join('\n  ')}`);
+  if (options.dryRun === true) return showDone(format, planned.changed ? 'nothing was changed' : 'no changes', planned);
+  const open = openDecisions(planned.apps, options);
+  const version = `app ${name} as of revision ${planned.restores}`;
+  if (options.yes === true || !process.stdin.isTTY) rejectOpenDecisions(planned.apps, open);
+  else if (text !== '' && !(await confirm(questionFor(`Restore ${version}`, open))))
+    throw new CliError(EXIT.failure, 'nothing was changed');
+  const query = joinQueries(
+    { exact, wait, ifVersion: planned.version },
+    decisionQuery({ ...options, ...open }),
+    guarding,
+  );
+  const writing = client.call('POST /v1/apps/:name/rollback', { ...request, query });
+  const written = { ...(await whenWritten(client, writing, planned.revision)), diff: planned.diff };
+  for (const host of planned.apps.flatMap(({ deferredRedirects }) => deferredRedirects))
+    remark(`warning: HTTP still serves ${host}; once it has a certificate, apply the output of get app ${name}`);
+  const { pools } = await client.get('GET /v1/apps/:name', { params: { name } });
+  const concerns = (pool: string): boolean => pools.includes(pool);
+  await showWritten(context, `revision ${written.revision}: restored ${version}`, written, { ...options, concerns });
+}
+
+export async function setAppMaintenance({ client, format }: ApiContext, name: string, isOn: boolean): Promise<void> {
+  // A default guard would count the responses of the maintenance page as harm, and undo the change.
+  const call = { params: { name }, query: { wait: 'all', guardMs: 0 } };
+  const endpoint = isOn ? 'PUT /v1/apps/:name/maintenance' : 'DELETE /v1/apps/:name/maintenance';
+  const { body } = await needingApps(client, client.call(endpoint, call));
+  remarkWarnings(body);
+  if (!isOn && (await client.get('GET /v1/apps/:name', { params: { name } })).isInMaintenance)
+    throw new CliError(
+      EXIT.failure,
+      `app ${name} is still closed by a maintenance filter of its file or of an edit; disable it in the file, and apply that`,
+    );
+  const ended = body.changed ? `app ${name} is no longer in maintenance` : `app ${name} has no maintenance to end`;
+  const started = `app ${name} responds with 503; to end this: ${FLOTILLA} maintenance --app ${name} --end`;
+  showDone(format, isOn ? started : ended, body);
+}

@@ -1,0 +1,130 @@
+/** Finds out whether clients get an app after a change. A URL counts as served only if nothing was seen against it. */
+import { type AppOutcome, type AppSummary, type ConfigDiff, type NodeStatus, oneLine } from '@flotilla/shared';
+import { type App, covers, DEFAULT_PORTS, isForHost } from '@flotilla/shared/apps';
+import { type ApiClient, LOCAL_READ } from '../client/index.ts';
+import type { ApiContext } from '../command-base/index.ts';
+import { backendLine, readBackends, waitForCertificate } from '../expose/reports.ts';
+import { FLOTILLA } from '../invocation.ts';
+import { reportOutcome } from '../outcome/index.ts';
+import { isInService, remark, show } from '../output/index.ts';
+import { Deadline } from '../wait.ts';
+
+interface Orders {
+  /** The hosts that have no certificate yet. */
+  readonly hosts: ReadonlySet<string>;
+  readonly problems: readonly string[];
+}
+
+/** Waits for the certificates that the cluster orders for the apps. `timeoutMs` is the time for all of them. */
+export async function awaitCertificates(
+  client: ApiClient,
+  apps: readonly App[],
+  outcomes: readonly AppOutcome[],
+  wait: Parameters<typeof waitForCertificate>[2],
+): Promise<Orders> {
+  const secure = outcomes.flatMap(({ hosts }, at) =>
+    hosts.filter(({ url }) => url?.startsWith('https:')).map(({ host }) => ({ host, wanted: apps[at]?.certificate })),
+  );
+  const result = { hosts: new Set<string>(), problems: [] as string[] };
+  if (secure.length === 0) return result;
+  const deadline = new Deadline(wait.timeoutMs);
+  // A certificate whose renewal fails is still served, and `status` reports it.
+  const { items } = await client.get('GET /v1/acme/certificates');
+  for (const { name, domains } of items.filter((item) => item.status !== 'valid' && !isServed(item.validTo))) {
+    const users = secure.filter(
+      ({ host, wanted }) => (wanted ?? name) === name && covers({ name, acme: { domains } }, host),
+    );
+    if (users.length === 0) continue;
+    // With 0, a pending order would not count as a problem.
+    const timeoutMs = wait.timeoutMs === 0 ? 0 : Math.max(1, deadline.leftMs);
+    const { isIssued, problem } = await waitForCertificate(client, name, { ...wait, timeoutMs });
+    if (!isIssued) for (const { host } of users) result.hosts.add(host);
+    if (problem !== null) result.problems.push(oneLine(problem));
+  }
+  return result;
+}
+
+const isServed = (validTo: string | null): boolean => Date.parse(validTo ?? '') > Date.now();
+
+interface Scope {
+  readonly revision: number;
+  readonly diff: ConfigDiff;
+  /** True if the change also concerns the pools that no app has. */
+  readonly isWholeCluster: boolean;
+  readonly uncertified: ReadonlySet<string>;
+}
+
+interface HostReport {
+  readonly serving: boolean;
+  /** The pools without a usable backend. They have been printed. */
+  readonly problems: readonly string[];
+  /** Why listeners of the apps do not work. */
+  readonly faults: readonly string[];
+}
+
+/** Prints the backends that are not up, and a line for each host. */
+export async function reportHosts(
+  { client, format }: ApiContext,
+  outcomes: readonly AppOutcome[],
+  { revision, diff, isWholeCluster, uncertified }: Scope,
+): Promise<HostReport> {
+  const print = format === 'table' ? show : remark;
+  const names = new Set(outcomes.map(({ name }) => name));
+  const apps = (await client.get('GET /v1/apps')).items.filter(({ name }) => names.has(name));
+  const pools = new Set(apps.flatMap((app) => app.pools));
+  const { exitCode } = process;
+  const problems = await reportOutcome(client, {
+    revision,
+    diff,
+    concerns: (pool) => isWholeCluster || pools.has(pool),
+  });
+  // The advice for a broken site is a rollback of the whole cluster, which would also revert later changes of others.
+  if (process.exitCode !== exitCode)
+    for (const { name } of outcomes.filter(({ change }) => change === 'changed'))
+      remark(`To restore only this app, run: ${FLOTILLA} rollback --app ${name}`);
+  for (const state of await readBackends(client))
+    if (pools.has(state.pool) && state.verdict === 'down') print(backendLine(`${state.pool}/${state.id}`, state));
+  const { items: health } = await client.get('GET /v1/health', { query: LOCAL_READ });
+  const working = new Set(health.filter((item) => item.verdict === 'up' && isInService(item)).map(({ pool }) => pool));
+  const faults = await listenerFaults(client, apps, revision);
+  const { node } = await client.get('GET /v1/status');
+  let serving = true;
+  for (const app of apps)
+    for (const { host, url } of app.hosts) {
+      const down = app.pools.filter((pool) => !working.has(pool));
+      const obstacle = [
+        url === null && 'has no routes, because an edit has removed them',
+        url !== null &&
+          !isPublished(node, url) &&
+          'is configured, but only containers reach it, because its port is not published',
+        uncertified.has(host) && 'is served once its certificate is issued',
+        faults.length > 0 && 'is configured, but a listener does not work',
+        app.isInMaintenance && 'is in maintenance',
+        down.length > 0 && `is configured, but no backend of pool ${down.join(', ')} is up and in service`,
+      ].find((text) => text !== false);
+      serving &&= obstacle === undefined;
+      const shown = url ?? host;
+      if (format === 'table') show(oneLine(obstacle === undefined ? `Serving ${shown}` : `${shown} ${obstacle}`));
+    }
+  return { serving, problems, faults };
+}
+
+/** The URL has the port of the container's host if there is one, and otherwise that of the listener. */
+function isPublished({ publishedPorts = [] }: NodeStatus['node'], url: string): boolean {
+  const port = Number(
+    /:(\d+)\/$/.exec(url)?.[1] ?? (url.startsWith('https:') ? DEFAULT_PORTS.https : DEFAULT_PORTS.http),
+  );
+  return publishedPorts.length === 0 || publishedPorts.some(({ published }) => published === port);
+}
+
+/** An unchanged configuration may not work either, for example if another program has the port. */
+async function listenerFaults(client: ApiClient, apps: readonly AppSummary[], revision: number): Promise<string[]> {
+  const read = async (query: object) => (await client.get('GET /v1/served', { query: { revision, ...query } })).faults;
+  if ((await read({ allListeners: true })).length === 0) return [];
+  // Listeners can be large, so they are read only if something is wrong.
+  const { items } = await client.get('GET /v1/listeners', { query: LOCAL_READ });
+  const hosts = apps.flatMap((app) => app.hosts);
+  const used = items.filter(({ routes }) => hosts.some(({ host }) => routes.some((route) => isForHost(route, host))));
+  const faults = await Promise.all(used.map(({ name }) => read({ listener: name })));
+  return [...new Set(faults.flat())].map((fault) => oneLine(`${fault}. See ${FLOTILLA} status`));
+}
