@@ -32,7 +32,7 @@ const HOST = hostOf('n2');
 
 async function startBackends(): Promise<void> {
   const server = createServer(({ url = '' }, response) => {
-    if (!url.startsWith('/held')) return void response.writeHead(url === '/login' ? 401 : 200).end();
+    if (!url.startsWith('/held')) return void response.writeHead(/ogin/.test(url) ? 401 : 200).end();
     held.add(url);
     response.on('close', () => held.delete(url));
     if (url.includes('stream')) response.write('data\n');
@@ -45,25 +45,24 @@ async function startBackends(): Promise<void> {
   await once(echo.bind(backendPort, '127.0.0.1'), 'listening');
 }
 
-/** The recipe's configuration with local ports and a certificate, and listeners for the other protocols. */
+/** The recipe's app with local ports, a certificate, and the nodes' addresses as its hosts. */
+function app(): object {
+  const recipe = parse(RECIPE.split('```yaml\n')[1]!.split('```')[0]!);
+  const local = { httpPort: plain, httpsPort: secure, backends: [`127.0.0.1:${backendPort}`], certificate: 'site' };
+  return { ...recipe, ...local, hosts: cluster.ids.map(hostOf) };
+}
+
+/** Has listeners for the other protocols. */
 function document(): object {
-  const yaml = RECIPE.split('```yaml\n')[1]!.split('```')[0]!;
-  const recipe = parse(
-    yaml
-      .replace('port: 80', `port: ${plain}`)
-      .replace('port: 443', `port: ${secure}`)
-      .replace(/\[10\.0\.0.*\]/, `[127.0.0.1:${backendPort}]`),
-  );
   const routes = [{ pool: 'app' }];
   const proxyProtocol = { accept: true, trusted: [PROXY] };
   return {
     listeners: [
-      ...recipe.listeners,
       { name: 'web', port: web, protocol: 'http', trustedProxies: [PROXY], routes },
       { name: 'raw', port: raw, protocol: 'tcp', proxyProtocol, routes },
       { name: 'datagrams', port: raw, protocol: 'udp', routes },
     ],
-    pools: recipe.pools,
+    pools: [{ name: 'app', health: { path: '/' }, backends: [`127.0.0.1:${backendPort}`] }],
     certificates: [{ name: 'site', ...CERTIFICATE_ONE }],
   };
 }
@@ -79,6 +78,7 @@ beforeAll(async () => {
   });
   cluster = resources.use(await Cluster.start({ setup: 'init', backends: 0, envOf, document: document() }));
   n1 = cluster.node('n1');
+  await n1.must('apply', '--yes', scratch.file('forum.json', JSON.stringify(app())));
   await cluster.waitAllBackendsUp('all');
   await cluster.waitAllListedReady();
 }, 180_000);
@@ -290,7 +290,8 @@ it.skipIf(!has('fail2ban-server'))('protects all nodes with the fail2ban recipe 
 
   const login = { host: hostOf('n1'), port: secure, method: 'POST', path: '/login' };
   for (let count = 0; count < 4; count++) expect(await get(other, login)).toBe(401);
-  for (let count = 0; count < 5; count++) expect(await get(client, login)).toBe(401);
+  for (const path of ['/login', '/login?a', '/Login', '/%6cogin', '//login'])
+    expect(await get(client, { ...login, path })).toBe(401);
   await waitFor('the ban', async () => String(await onAllNodes(client, { port: secure })) === String(RESET));
   expect(await onAllNodes(other, { port: secure })).toEqual(SERVED);
   expect(await n1.must('audit')).toContain(`blocked ${client} for 1h: fail2ban: flotilla-login`);

@@ -23,9 +23,7 @@ const PAGES = [
   'tcp',
   'filters',
   'secrets',
-  ...['filters', 'recipes'].flatMap((folder) =>
-    readdirSync(new URL(`../../docs/${folder}`, import.meta.url)).map((file) => `${folder}/${file.replace('.md', '')}`),
-  ),
+  ...readdirSync(new URL('../../docs/filters', import.meta.url)).map((file) => `filters/${file.replace('.md', '')}`),
 ].map((name) => `docs/${name}.md`);
 
 /** The manual abbreviates certificates like this. */

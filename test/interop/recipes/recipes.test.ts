@@ -1,42 +1,46 @@
 /**
- * Sends real requests through each recipe of the manual. `test/repo/configuration.test.ts` checks that they also
- * validate without warnings as they are printed.
+ * Applies all recipes of the manual to one cluster, in an order that the seed chooses, and then sends real requests
+ * through each. `test/repo/app-examples.test.ts` checks that they also validate without warnings as they are printed.
  */
-import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
-import { appendFileSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { readdirSync } from 'node:fs';
 import { createServer, type ServerResponse } from 'node:http';
 import { Agent } from 'node:https';
 import { connect } from 'node:net';
 import { Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import type { TLSSocket } from 'node:tls';
-import { promisify } from 'node:util';
-import { Client, credentials, type sendUnaryData, Server, ServerCredentials } from '@grpc/grpc-js';
+import { Client, credentials } from '@grpc/grpc-js';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { WebSocket, WebSocketServer } from 'ws';
-import { TestAuthority } from '@flotilla/dataplane/testing';
 import { waitFor } from '@flotilla/shared/testing';
 import { REPOSITORY } from '../../harness/process.ts';
-import { McpBackend, McpSession } from '../mcp.ts';
-import { createPostgres, startPostgres } from '../postgres.ts';
-import { has, postgresPrograms, run } from '../tools.ts';
-import { CDN, HOST, OFFICE, Site } from './site.ts';
+import { SeededRandom } from '../../harness/random.ts';
+import { read } from '../../repo/workspace.ts';
+import { McpSession } from '../mcp.ts';
+import { has, postgresPrograms } from '../tools.ts';
+import { same, Surroundings } from './surroundings.ts';
+import { BACKEND, CDN, HOST, hostOf, OFFICE, Site } from './site.ts';
 
 let site: Site;
+let around: Surroundings;
 /** The event streams that backends have begun, and that a test must end. */
 const streams: ServerResponse[] = [];
 const office = { localAddress: OFFICE };
-const same = (value: Buffer): Buffer => value;
 
 /** Backends 11 and 12 call themselves `first`, and 21 and 22 `second`. */
-async function startBackend(id: number): Promise<void> {
+async function startBackend(host: string, id: number): Promise<void> {
   const name = id < 20 ? 'first' : 'second';
   const server = createServer((request, response) => {
     let bytes = 0;
     request.on('data', (chunk: Buffer) => (bytes += chunk.length));
     request.on('end', () => {
-      const seen = { bytes, path: request.url, client: request.headers['x-real-ip'] ?? '' };
+      const seen = {
+        bytes,
+        path: request.url,
+        client: request.headers['x-real-ip'] ?? '',
+        got: JSON.stringify(request.headers),
+      };
       if (request.url === '/stream') {
         response.writeHead(200, { 'content-type': 'text/event-stream' }).write('data: token\n\n');
         streams.push(response);
@@ -47,11 +51,18 @@ async function startBackend(id: number): Promise<void> {
     socket.on('error', () => undefined).on('message', () => socket.send(name));
   });
   site.resources.defer(() => server.close().closeAllConnections());
-  await once(server.listen(site.port(id), HOST), 'listening');
+  await once(server.listen(site.port(id), host), 'listening');
 }
 
 const bodyOf = async (...args: Parameters<Site['get']>): Promise<string> => (await site.get(...args)).body;
 const statusOf = async (...args: Parameters<Site['get']>): Promise<unknown> => (await site.get(...args)).status;
+
+/** Returns the headers of the request as the backend got them. */
+const forwarded = async (...args: Parameters<Site['get']>): Promise<object> =>
+  JSON.parse(String((await site.get(...args)).headers['got']));
+
+/** With these headers, some servers use another path than the one that the rules have seen. */
+const OTHER_PATH = { SCRIPT_NAME: '/x', PATH_INFO: '/x', 'X-Original-URL': '/x', 'X-Rewrite-URL': '/x' };
 
 function keepAlive(): { agent: Agent } {
   const agent = new Agent({ keepAlive: true, maxSockets: 8 });
@@ -84,49 +95,36 @@ async function shift(recipe: string): Promise<void> {
 }
 
 const CHECKS: Readonly<Record<string, (recipe: string) => Promise<void>>> = {
-  async https(recipe) {
-    await site.apply(recipe);
+  async https() {
     const hsts = { 'strict-transport-security': 'max-age=31536000' };
-    const [www, bare] = ['https://www.example.com/a?b', 'https://example.com/a?b'];
-    expect(await site.get('http://www.example.com/a?b')).toMatchObject({ status: 308, headers: { location: www } });
+    const [www, bare] = ['https://www.example.test/a?b', 'https://example.test/a?b'];
+    const location = www.replace('/a', `:${site.port(443)}/a`);
+    expect(await site.get('http://www.example.test/a?b')).toMatchObject({ status: 308, headers: { location } });
     expect(await site.get(www)).toMatchObject({ status: 308, headers: { location: bare, ...hsts } });
     expect(await site.get(bare)).toMatchObject({ body: 'first', headers: hsts });
   },
 
-  async 'dns-01'(recipe) {
-    const record = String.raw`{\"host\":\"_acme-challenge.$CERTBOT_DOMAIN.\",\"value\":\"$CERTBOT_VALIDATION\"}`;
-    site.script('set-txt', `curl -fsS -d "${record}" http://${HOST}:${site.port('dns-api')}/set-txt`);
-    const provider = '--manual --preferred-challenges dns --manual-auth-hook set-txt';
-    const local = `-n --server ${site.pebble.directory} --config-dir . --work-dir work --logs-dir logs`;
-    const ca = site.scratch.file('pebble.pem', site.pebble.caPem);
-    const certbot = (command: string): Promise<void> => site.shell(`REQUESTS_CA_BUNDLE=${ca} ${command} ${local}`);
-    const file = `${site.scratch.directory}/live/wiki.example.com/cert.pem`;
-    const issued = (): string => new X509Certificate(readFileSync(file)).serialNumber;
-    const obtain = site.block(recipe, 'sh').replace(/--dns-cloudflare .*\.ini/, provider);
-    await certbot(`${obtain} --agree-tos --register-unsafely-without-email`);
-    await site.apply(recipe);
-    expect(await bodyOf('https://wiki.example.com/', office)).toBe('first');
-    await expect(site.get('https://wiki.example.com/')).rejects.toThrow(/ECONNRESET|EPIPE|disconnected/);
+  async 'dns-01'() {
+    expect(await bodyOf('https://wiki.example.test/', office)).toBe('first');
+    expect(await statusOf('/', { headers: { 'x-forwarded-for': OFFICE } })).toBe(403);
 
-    const previous = issued();
-    await certbot('certbot renew --force-renewal --no-random-sleep-on-renew');
-    expect(issued()).not.toBe(previous);
-    const response = await site.open('https://wiki.example.com/', { ...office, ...keepAlive() });
-    expect((response.socket as TLSSocket).getPeerCertificate().serialNumber).toBe(issued());
+    const previous = around.issuedSerial();
+    await around.certbot('certbot renew --force-renewal --no-random-sleep-on-renew');
+    expect(around.issuedSerial()).not.toBe(previous);
+    const response = await site.open('https://wiki.example.test/', { ...office, ...keepAlive() });
+    expect((response.socket as TLSSocket).getPeerCertificate().serialNumber).toBe(around.issuedSerial());
     response.resume();
   },
 
   async 'several-sites'(recipe) {
-    await site.apply(recipe);
-    expect([await bodyOf('/'), await bodyOf('https://blog.example.com/')]).toEqual(['first', 'second']);
-    expect(await statusOf('/', { headers: { host: 'other.example.com' } })).toBe(404);
+    expect([await bodyOf('/'), await bodyOf('https://blog.example.test/')]).toEqual(['first', 'second']);
+    const unknown = { headers: { host: 'other.example.test' } };
+    expect(await statusOf('/', unknown)).toBe(503);
+    await site.shell(site.block(recipe, 'sh'));
+    expect([await statusOf('/', unknown), await bodyOf('/')]).toEqual([404, 'first']);
   },
 
-  async spa(recipe) {
-    mkdirSync(`${site.scratch.directory}/app/assets`, { recursive: true });
-    site.scratch.file('app/index.html', 'page');
-    site.scratch.file('app/assets/1.js', 'script');
-    await site.apply(recipe);
+  async spa() {
     const cached = { 'cache-control': 'max-age=31536000' };
     expect(await site.get('/orders/7')).toMatchObject({ body: 'page', headers: { 'cache-control': 'no-cache' } });
     expect(await site.get('/assets/1.js')).toMatchObject({ body: 'script', headers: cached });
@@ -135,45 +133,50 @@ const CHECKS: Readonly<Record<string, (recipe: string) => Promise<void>>> = {
   },
 
   async websocket(recipe) {
-    await site.apply(recipe);
-    const options = { ca: site.pebble.rootPem, headers: { host: 'example.com' }, servername: 'example.com' };
+    const options = {
+      ca: site.pebble.rootPem,
+      headers: { host: 'chat.example.test' },
+      servername: 'chat.example.test',
+    };
     const socket = new WebSocket(`wss://${HOST}:${site.port(443)}/ws`, options);
     onTestFinished(() => socket.terminate());
     await once(socket, 'open');
-    await site.apply(recipe, (yaml) => yaml.replace('/ws', '/chat'));
+    await site.apply(recipe, { edit: (yaml) => yaml.replace('/ws', '/chat') });
     socket.send('hello');
     expect(String((await once(socket, 'message'))[0])).toBe('second');
   },
 
-  async uploads(recipe) {
-    await site.apply(recipe);
+  async uploads() {
     const upload = await site.get('/upload', { method: 'POST', body: Buffer.alloc(20_000_000) });
     expect(upload).toMatchObject({ status: 200, headers: { bytes: '20000000' } });
     expect(await statusOf('/', { method: 'POST', headers: { 'content-length': 1_000_001 } })).toBe(413);
     expect(await statusOf('/upload', { method: 'POST', headers: { 'content-length': 5_000_000_001 } })).toBe(413);
   },
 
-  async admin(recipe) {
-    await site.shell(site.block(recipe, 'sh').replace('passwd -6', '$& sesame'));
-    await site.apply(recipe);
+  async admin() {
     expect(await statusOf('/')).toBe(200);
-    for (const path of ['/admin', '/ADMIN/users', '/admin.json', '/%61dmin']) {
+    for (const path of ['/admin', '/ADMIN/users', '/admin.json', '/%61dmin', '/index.php/admin']) {
       expect(await statusOf(path, { auth: 'alice:sesame', headers: { 'x-forwarded-for': OFFICE } }), path).toBe(403);
       expect(await statusOf(path, { ...office, auth: 'alice:wrong' }), path).toBe(401);
       expect(await statusOf(path, { ...office, auth: 'alice:sesame' }), path).toBe(200);
     }
+    expect(Object.values(await forwarded('/xadmin', { headers: OTHER_PATH }))).not.toContain('/x');
   },
 
-  async 'rate-limit'(recipe) {
-    await site.apply(recipe);
+  async 'rate-limit'() {
     const post = { method: 'POST', ...keepAlive() };
     for (let count = 1; count <= 11; count++) expect(await statusOf('/login', post)).toBe(count <= 10 ? 200 : 429);
+    for (const path of ['/Login', '/login.json', '/%6cogin', '/index.php/login'])
+      expect(await statusOf(path, post), path).toBe(429);
+    expect(await statusOf('/login', { method: 'PUT' })).toBe(429);
+    const headers = { ...OTHER_PATH, 'X-HTTP-Method-Override': '/x' };
+    expect(Object.values(await forwarded('/xlogin', { headers }))).not.toContain('/x');
     expect([await statusOf('/login'), await statusOf('/login', { ...post, ...office })]).toEqual([200, 200]);
-    expect((await site.get('/api')).headers['ratelimit-policy']).toMatch(/\b50;w=1\b/);
+    for (const path of ['/api', '/API'])
+      expect((await site.get(path)).headers['ratelimit-policy']).toMatch(/\b50;w=1\b/);
   },
 
   async 'blue-green'(recipe) {
-    await site.apply(recipe);
     const headers = { 'x-pool': 'green' };
     expect([await bodyOf('/', { headers }), await bodyOf('/', { ...office, headers })]).toEqual(['first', 'second']);
     const inProgress = await site.open('/stream');
@@ -182,12 +185,14 @@ const CHECKS: Readonly<Record<string, (recipe: string) => Promise<void>>> = {
     expect(await text(inProgress)).toContain('done');
     expect(await bodyOf('/')).toBe('second');
     expect(await bodyOf('/', { ...office, headers: { 'x-pool': 'blue' } })).toBe('first');
-    await site.apply(recipe);
+    // Switching back opens the idle pool, which only the office could reach.
+    const warning = 'without the clientIp condition';
+    expect(await site.apply(recipe, { code: 1, warning })).toContain('would undo the edits of app store');
+    await site.apply(recipe, { flags: ['--overwrite'], warning });
     expect(await bodyOf('/')).toBe('first');
   },
 
   async canary(recipe) {
-    await site.apply(recipe);
     const options = keepAlive();
     const visits = await Promise.all(Array.from({ length: 500 }, () => site.get('/', options)));
     expect(visits.filter(({ body }) => body === 'second').length).toBeLessThan(75);
@@ -201,40 +206,31 @@ const CHECKS: Readonly<Record<string, (recipe: string) => Promise<void>>> = {
   },
 
   async maintenance(recipe) {
-    await site.apply(recipe);
     expect(await site.get('/')).toMatchObject({ status: 503, body: expect.stringContaining('back at noon') });
     expect(await bodyOf('/', office)).toBe('first');
-    await site.apply(recipe, (yaml) => yaml.replace('enabled: true', 'enabled: false'));
+    await site.apply(recipe, { edit: (yaml) => yaml.replace('enabled: true', 'enabled: false') });
     expect(await bodyOf('/')).toBe('first');
   },
 
-  async cdn(recipe) {
-    const authority = await TestAuthority.create();
-    const { certPem, keyPem } = await authority.issue('example.com');
-    site.scratch.file('origin.pem', `${certPem}\n${authority.certPem}`);
-    site.scratch.file('origin.key', keyPem);
-    await site.apply(recipe);
-    const options = { ca: authority.certPem, headers: { 'x-forwarded-for': '10.1.0.1, 203.0.113.7' } };
+  async cdn() {
+    const options = { ca: around.originCaPem, headers: { 'x-forwarded-for': '10.1.0.1, 203.0.113.7' } };
     expect(await site.get('/', { ...options, localAddress: CDN })).toMatchObject({
       headers: { client: '203.0.113.7' },
     });
+    const forged = { 'x-forwarded-host': 'forged', 'x-forwarded-prefix': '/forged', forwarded: 'host=forged' };
+    const got = await forwarded('/', { ...options, localAddress: CDN, headers: { ...options.headers, ...forged } });
+    expect(got).toMatchObject({ 'x-forwarded-host': 'media.example.test', 'x-forwarded-for': '203.0.113.7' });
+    expect(JSON.stringify(got)).not.toContain('forged');
     await expect(site.get('/', options)).rejects.toThrow(/ECONNRESET|EPIPE|disconnected/);
   },
 
-  async grpc(recipe) {
-    const serving = Buffer.of(8, 1);
-    for (const id of ['31', '32']) {
-      const server = new Server();
-      onTestFinished(() => server.forceShutdown());
-      const methods = { '/Demo/Id': Buffer.from(id), '/grpc.health.v1.Health/Check': serving };
-      for (const [path, value] of Object.entries(methods))
-        server.register(path, (_: unknown, reply: sendUnaryData<Buffer>) => reply(null, value), same, same, 'unary');
-      await promisify(server.bindAsync.bind(server))(`${HOST}:${site.port(id)}`, ServerCredentials.createInsecure());
-    }
-    await site.apply(recipe);
-    await site.waitForHealth(/("verdict":"up".*){2}/);
+  async grpc() {
+    await site.waitForHealth('rpc', /("verdict":"up".*){2}/);
     const secure = credentials.createSsl(Buffer.from(site.pebble.rootPem));
-    const client = new Client(`${HOST}:${site.port(443)}`, secure, { 'grpc.ssl_target_name_override': 'example.com' });
+    const client = new Client(`${HOST}:${site.port(443)}`, secure, {
+      'grpc.ssl_target_name_override': 'rpc.example.test',
+      'grpc.default_authority': 'rpc.example.test',
+    });
     onTestFinished(() => client.close());
     const call = (): Promise<string> =>
       new Promise((resolve) => {
@@ -243,9 +239,7 @@ const CHECKS: Readonly<Record<string, (recipe: string) => Promise<void>>> = {
     expect(new Set(await Promise.all(Array.from({ length: 20 }, call)))).toEqual(new Set(['31', '32']));
   },
 
-  async mcp(recipe) {
-    await using first = await McpBackend.start('31', site.port(31));
-    await using second = await McpBackend.start('32', site.port(32));
+  async mcp() {
     // The SDK uses `fetch`, which cannot be given the test's CA or server name.
     const viaNode: typeof fetch = async (_url, { method, headers, body, signal } = {}) => {
       const sent = { method, headers: Object.fromEntries(new Headers(headers)), signal: signal ?? undefined };
@@ -253,24 +247,24 @@ const CHECKS: Readonly<Record<string, (recipe: string) => Promise<void>>> = {
       const head = { status: response.statusCode ?? 0, headers: response.headers as Record<string, string> };
       return new Response(Readable.toWeb(response) as ReadableStream, head);
     };
-    await site.apply(recipe);
-    await site.waitForHealth(/("verdict":"up".*){2}/);
+    await site.waitForHealth('mcp', /("verdict":"up".*){2}/);
     const servers = new Set<string>();
     for (let count = 0; count < 8; count++) {
       await using session = await McpSession.open(viaNode);
       servers.add(await session.server());
     }
-    expect([servers, first.unknownCount + second.unknownCount]).toEqual([new Set(['31', '32']), 0]);
+    expect(servers).toEqual(new Set(['33', '34']));
+    expect(around.mcpServers.map(({ unknownCount }) => unknownCount)).toEqual([0, 0]);
   },
 
-  async 'slow-workers'(recipe) {
-    await site.apply(recipe);
-    const generate = (): ReturnType<Site['open']> => site.open('/stream', { method: 'POST' });
+  async 'slow-workers'() {
+    await expect(site.get('/')).rejects.toThrow(/ECONNRESET|EPIPE|disconnected/);
+    const generate = (): ReturnType<Site['open']> => site.open('/stream', { ...office, method: 'POST' });
     const running = [await generate(), await generate()];
     for (const response of running) expect(String((await once(response, 'data'))[0])).toContain('token');
     const waiting = generate();
     // A request that leaves the queue after more than its default timeout shows that the other one is waiting too.
-    await expect(site.get('/', { signal: AbortSignal.timeout(1_500) })).rejects.toThrow('aborted');
+    await expect(site.get('/', { ...office, signal: AbortSignal.timeout(1_500) })).rejects.toThrow('aborted');
     expect(streams).toHaveLength(2);
     running[0]!.destroy();
     await once(streams[0]!, 'close');
@@ -278,35 +272,23 @@ const CHECKS: Readonly<Record<string, (recipe: string) => Promise<void>>> = {
     for (const stream of streams.splice(0)) stream.end();
   },
 
-  async postgresql(recipe) {
-    const sql = async (server: number, query: string): Promise<string> => {
-      const { stdout, stderr } = await run('psql', [`postgres://postgres@${HOST}:${site.port(server)}`, '-Atc', query]);
-      return (stdout + stderr).trim();
-    };
-    const data = createPostgres(site.scratch);
-    const rules = ['host all,replication postgres samehost trust', 'host all flotilla samehost scram-sha-256'];
-    writeFileSync(`${data}/pg_hba.conf`, rules.join('\n'));
-    appendFileSync(`${data}/postgresql.conf`, site.block(recipe, 'ini'));
-    const primary = await startPostgres(data, site.port(41));
-    onTestFinished(() => primary.end('SIGINT'));
-    await sql(41, "create user flotilla password 'sesame'");
-    const standby = await startPostgres(createPostgres(site.scratch, site.port(41)), site.port(42));
-    onTestFinished(() => standby.end('SIGINT'));
-    const setPassword = (password: string): Promise<void> =>
-      site.shell(`echo ${password} > password.txt; ${site.block(recipe, 'sh')}`);
-    // psql cannot choose its source address.
-    const edit = (yaml: string): string => yaml.replace(OFFICE, HOST);
+  // The bans need three nodes, so `blocks.test.ts` tests them.
+  async fail2ban() {
+    expect(await bodyOf('/')).toBe('first');
+  },
+
+  async postgresql() {
+    const [primary, standby] = around.databases;
+    const sql = (server: number, query: string): Promise<string> => around.sql(server, query);
     const reaches = (server: number): Promise<boolean> =>
       waitFor(`all sessions to reach ${server}`, async () => {
         for (let count = 0; count < 4; count++) expect(await sql(5432, 'show port')).toBe(String(site.port(server)));
         return true;
       });
 
-    await setPassword('sesame');
-    await site.apply(recipe, edit);
-    await site.waitForHealth(/role is standby, expected primary/);
+    await site.waitForHealth('primary', /role is standby, expected primary/);
     await reaches(41);
-    await primary.end('SIGINT');
+    await primary!.end('SIGINT');
     expect(await sql(42, 'select pg_promote()')).toBe('t');
     await reaches(42);
     expect(await sql(5432, 'create table orders()')).toBe('CREATE TABLE');
@@ -316,29 +298,64 @@ const CHECKS: Readonly<Record<string, (recipe: string) => Promise<void>>> = {
       .resume();
     await once(open, 'connect');
     await sql(42, 'alter user flotilla connection limit 0');
-    await waitFor('four refused checks', () => standby.output.split('too many connections').length > 4);
+    await waitFor('four refused checks', () => standby!.output.split('too many connections').length > 4);
     expect([open.closed, await sql(5432, 'select 1')]).toEqual([false, '1']);
     await sql(42, "alter user flotilla password 'changed' connection limit -1");
-    await site.waitForHealth(/password authentication failed/);
+    await site.waitForHealth('primary', /password authentication failed/);
     await waitFor('the open connection to be closed', () => open.closed);
   },
 };
 
 describe.skipIf(!['pebble', 'certbot', 'psql', 'setpriv'].every(has) || postgresPrograms() === null)('recipes', () => {
+  const recipes = readdirSync(`${REPOSITORY}docs/recipes`).map((page) => page.replace('.md', ''));
+
   beforeAll(async () => {
     site = new Site();
+    around = new Surroundings(site);
     await site.start();
-    await Promise.all([11, 12, 21, 22].map(startBackend));
-  });
+    for (const recipe of recipes)
+      for (const [, network = '', id] of read(`docs/recipes/${recipe}.md`).matchAll(BACKEND))
+        if (Number(id) < 30) await startBackend(hostOf(network), Number(id));
+    const random = new SeededRandom();
+    const order = recipes.map((recipe) => ({ recipe, rank: random.next() })).sort((a, b) => a.rank - b.rank);
+    for (const { recipe } of order) {
+      await site.trustPebble();
+      await around.prepare(recipe);
+      // psql cannot choose its source address.
+      const edit = (yaml: string): string => (recipe === 'postgresql' ? yaml.replace(OFFICE, HOST) : yaml);
+      const output = await site.apply(recipe, { edit });
+      if (recipe !== 'postgresql' && !/Serving https:|https:\S+ is in maintenance/.test(output))
+        throw new Error(`${recipe}: ${output}`);
+    }
+  }, 300_000);
   afterAll(() => site.resources.disposeAsync());
 
-  // The recipe for fail2ban needs three nodes, so `blocks.test.ts` runs it.
-  const pages = readdirSync(`${REPOSITORY}docs/recipes`).filter((page) => page !== 'fail2ban.md');
-  it.for(pages)('serves requests as %s describes', async (page) => {
-    const recipe = page.replace('.md', '');
+  it.for(recipes)('serves requests as the recipe %s describes, beside all others', async (recipe) => {
     expect(Object.keys(CHECKS), 'add a check for the new recipe').toContain(recipe);
-    // Otherwise `apply` would warn about the access rules of the previous recipe.
-    await site.flotilla(['apply', '--yes', site.scratch.file('empty.yaml', '{ listeners: [], pools: [] }')]);
+    site.origin = site.originOf(recipe);
     await CHECKS[recipe]!(recipe);
+  });
+
+  // This test is here because it needs a CA.
+  it('redirects an app that gains HTTPS only once it has its certificate', async () => {
+    const app = {
+      app: 'late',
+      hosts: ['late.example.test'],
+      backends: [`${HOST}:${site.port(11)}`],
+      httpPort: site.port(80),
+    };
+    const apply = (fields: object): ReturnType<Site['flotilla']> =>
+      site.flotilla(['apply', '--yes', site.scratch.file('late.json', JSON.stringify({ ...app, ...fields }))]);
+    await site.trustPebble();
+    expect((await apply({})).stdout).toContain('Serving http://');
+    const { stdout } = await apply({
+      httpsPort: site.port(443),
+      acme: { directory: site.pebble.directory, ca: 'pebble' },
+    });
+    expect(stdout).toMatch(/is valid until[^]*HTTP redirects to HTTPS\nServing https:/);
+    expect([await statusOf('http://late.example.test/'), await bodyOf('https://late.example.test/')]).toEqual([
+      308,
+      'first',
+    ]);
   });
 });

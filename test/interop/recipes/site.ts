@@ -1,10 +1,10 @@
 /**
  * Runs the configurations and commands of docs/recipes on one node. It replaces only what belongs to the reader's
- * machines: ports, addresses, directories, the CA and the DNS provider.
+ * machines: names, ports, addresses, directories, the CA and the DNS provider.
  */
 // oxlint-disable vitest/no-standalone-expect -- the rule does not recognize methods as helpers of tests
 import { once } from 'node:events';
-import { chmodSync } from 'node:fs';
+import { chmodSync, mkdirSync, writeFileSync } from 'node:fs';
 import { type IncomingHttpHeaders, type IncomingMessage, request as httpRequest } from 'node:http';
 import { request as httpsRequest, type RequestOptions } from 'node:https';
 import { text } from 'node:stream/consumers';
@@ -22,10 +22,23 @@ export const HOST = '127.0.0.1';
 export const OFFICE = '127.1.0.1';
 export const CDN = '127.2.0.1';
 
-/** The ports of listeners, the last bytes of backend addresses, and the ports of the DNS provider. */
-const PORT_NAMES = ['80', '443', '5432', '11', '12', '21', '22', '31', '32', '41', '42', 'dns', 'dns-api'];
+/** Recipes have their backends in different networks, because a server that one protects must not be open in another. */
+export const BACKEND = /10\.0\.(\d+)\.(\d+):\d+/g;
+export const hostOf = (network: string): string => (network === '0' ? HOST : `127.3.0.${network}`);
 
+/** The ports of listeners, the last bytes of backend addresses, and the ports of the DNS provider. */
+const PORT_NAMES = '80 443 5432 8443 8444 9443 11 12 21 22 31 32 33 34 41 42 dns dns-api'.split(' ');
+
+type Language = 'yaml' | 'sh' | 'ini';
 type Options = RequestOptions & { readonly body?: Buffer };
+interface ApplyOptions {
+  readonly edit?: (yaml: string) => string;
+  readonly flags?: readonly string[];
+  /** The expected exit code. */
+  readonly code?: number;
+  /** A part of an expected warning. */
+  readonly warning?: string;
+}
 interface Reply {
   readonly status: number | undefined;
   readonly headers: IncomingHttpHeaders;
@@ -36,6 +49,8 @@ export class Site {
   readonly scratch = new Scratch();
   readonly resources = new AsyncDisposableStack();
   readonly pebble = new Pebble();
+  /** The base of relative URLs. */
+  origin = '';
   #node!: ClusterNode;
   #ports: readonly number[] = [];
 
@@ -60,7 +75,7 @@ export class Site {
     // Pebble rejects some nonces on purpose, and certbot gives up after two in a row.
     await pebble.start({}, { PEBBLE_WFE_NONCEREJECT: '0' });
 
-    this.script('flotilla', `exec '${process.execPath}' '${REPOSITORY}packages/cli/src/main.ts' "$@"`);
+    this.script('flotilla', `exec '${REPOSITORY}flotilla' "$@"`);
     await waitFor('the node to start', async () => (await this.#node.call('GET', '/ready')).body.operational);
   }
 
@@ -71,40 +86,69 @@ export class Site {
   }
 
   /** Returns the first code block of a recipe in that language. */
-  block(recipe: string, language: 'yaml' | 'sh' | 'ini'): string {
-    const code = read(`docs/recipes/${recipe}.md`).split(`\`\`\`${language}\n`)[1]!.split('\n```')[0]!;
-    return code
-      .replaceAll(/(?<=port: )\d+/g, (port) => String(this.port(port)))
-      .replaceAll(/10\.0\.0\.(\d+):\d+/g, (_, name: string) => `${HOST}:${this.port(name)}`)
+  block(recipe: string, language: Language): string {
+    return this.#blocks(recipe, language)[0]!;
+  }
+
+  /** Returns the scheme, host and port of a recipe's first app, with the port as it is printed. */
+  originOf(recipe: string): string {
+    const page = read(`docs/recipes/${recipe}.md`);
+    const [host = '', port = '443'] = [/^hosts: \[([\w.]+)/m, /^httpsPort: (\d+)/m].map(
+      (field) => field.exec(page)?.[1],
+    );
+    return `https://${this.#localize(host || 'example.com')}:${port}`;
+  }
+
+  #blocks(recipe: string, language: Language): string[] {
+    const [, ...starts] = this.#localize(read(`docs/recipes/${recipe}.md`)).split(`\`\`\`${language}\n`);
+    return starts.map((start) => start.split('\n```')[0]!);
+  }
+
+  #localize(page: string): string {
+    return page
+      .replaceAll('example.com', 'example.test')
+      .replaceAll(/(?<=\b(?:port|httpsPort): )(?!8008)\d+/g, (port) => String(this.port(port)))
+      .replaceAll(BACKEND, (_, network: string, name: string) => `${hostOf(network)}:${this.port(name)}`)
       .replaceAll('10.1.0.0/16', `${OFFICE}/32`)
       .replaceAll('198.51.100.0/24', `${CDN}/32`)
       .replaceAll(/\/srv\/www|\/etc\/letsencrypt/g, this.scratch.directory);
   }
 
-  /** Applies a recipe, and waits for its certificates. */
-  async apply(recipe: string, edit = (yaml: string): string => yaml): Promise<void> {
-    const document = parse(edit(this.block(recipe, 'yaml'))) as { certificates?: Record<string, unknown>[] };
-    const ordered = document.certificates?.flatMap(({ acme }) => acme ?? []) ?? [];
-    for (const acme of ordered) Object.assign(acme, { directory: this.pebble.directory, ca: 'pebble' });
-    if (ordered.length > 0) document.certificates?.push({ name: 'pebble', certPem: this.pebble.caPem });
-    const file = this.scratch.file('cluster.yaml', JSON.stringify(document));
-    const { code, stderr } = await this.flotilla(['apply', '--yes', file]);
-    expect(code, stderr).toBe(0);
-    // The only expected warning is that Let's Encrypt would not find the replaced port.
-    expect(stderr.split('\n').filter((line) => line.includes('warning') && !line.includes('port 80'))).toEqual([]);
-    for (const domain of (ordered as { domains: string[] }[]).flatMap(({ domains }) => domains))
-      await waitFor(`a certificate for ${domain}`, () => this.get(`https://${domain}/`));
+  /** Applies the files of a recipe, and returns what the command has printed. */
+  async apply(recipe: string, options: ApplyOptions = {}): Promise<string> {
+    const { edit = (yaml) => yaml, flags = [], code = 0, warning = 'port 80' } = options;
+    const directory = `${this.scratch.directory}/${recipe}`;
+    mkdirSync(directory, { recursive: true });
+    for (const [at, block] of this.#blocks(recipe, 'yaml').entries()) {
+      const file = parse(edit(block)) as Record<string, unknown>;
+      // A public name would get its certificate from Let's Encrypt without this.
+      const acme = 'certificate' in file ? {} : { acme: { directory: this.pebble.directory, ca: 'pebble' } };
+      const defaults = 'app' in file && { httpPort: this.port(80), httpsPort: this.port(443), ...acme };
+      writeFileSync(`${directory}/${at}.json`, JSON.stringify({ ...defaults, ...file }));
+    }
+    const result = await this.flotilla(['apply', '--yes', ...flags, directory]);
+    const output = result.stdout + result.stderr;
+    expect(result.code, output).toBe(code);
+    // Every recipe may warn that Let's Encrypt would not find the replaced port.
+    const warnings = output.split('\n').filter((line) => line.includes('warning'));
+    expect(warnings.filter((line) => !line.includes('port 80') && !line.includes(warning))).toEqual([]);
+    return output;
+  }
+
+  /** Stores the CA of Pebble's API. A cluster file deletes it while no app refers to it. */
+  async trustPebble(): Promise<void> {
+    await this.#node.callUntilOk('PUT', '/v1/certificates/pebble', { certPem: this.pebble.caPem });
   }
 
   flotilla(args: readonly string[]): ReturnType<typeof flotilla> {
     return flotilla(args, { env: { FLOTILLA_SERVER: this.#node.api } });
   }
 
-  /** Waits until the health of all backends, as JSON, matches each of the patterns. */
-  async waitForHealth(...patterns: readonly RegExp[]): Promise<void> {
+  /** Waits until the health of a pool's backends, as JSON, matches the pattern. */
+  async waitForHealth(pool: string, pattern: RegExp): Promise<void> {
     await waitFor('the health checks', async () => {
-      const health = JSON.stringify((await this.#node.call('GET', '/v1/health')).body);
-      for (const pattern of patterns) expect(health).toMatch(pattern);
+      const items: { pool: string }[] = (await this.#node.call('GET', '/v1/health')).body.items;
+      expect(JSON.stringify(items.filter((item) => item.pool === pool))).toMatch(pattern);
       return true;
     });
   }
@@ -123,8 +167,9 @@ export class Site {
 
   /** Sends a request to the node, whatever the host of the URL, and resolves when the response begins. */
   async open(url: string, { body, ...options }: Options = {}): Promise<IncomingMessage> {
-    const { protocol, host, pathname, search } = new URL(url, 'https://example.com');
-    const [send, port] = protocol === 'https:' ? [httpsRequest, this.port(443)] : [httpRequest, this.port(80)];
+    const { protocol, hostname: host, port: written, pathname, search } = new URL(url, this.origin);
+    const [send, usual] = protocol === 'https:' ? [httpsRequest, 443] : [httpRequest, 80];
+    const port = this.port(written || usual);
     const target = { host: HOST, port, path: pathname + search, servername: host, ca: this.pebble.rootPem };
     const request = send({ ...target, agent: false, ...options, headers: Object.assign({ host }, options.headers) });
     request.on('error', () => undefined).end(body);
