@@ -60,6 +60,13 @@ it.each(['a.test', '*.a.test'])('keeps the routes and the pool settings of %s if
   expect(warnings).toEqual([expect.stringContaining('gets copies of the routes')]);
 });
 
+it('warns of a route for all hosts that stays ahead of a wildcard', () => {
+  const before = cluster(web([chat, { match: { host: 'www.a.test' }, pool: 'shop' }]));
+  expect(expose(before, '*.a.test', FURTHER).warnings).toEqual([
+    'routes[0] of listener web sends some requests for *.a.test to pool chat',
+  ]);
+});
+
 it('takes localhost and 127.0.0.1 for the same backend', () => {
   const before = cluster(web([chat, { pool: 'shop' }]));
   const local = stored({

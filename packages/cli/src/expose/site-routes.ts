@@ -77,6 +77,16 @@ export function droppedRules(previous: Listener, now: Listener, host: string): s
   });
 }
 
+/** A wildcard stays behind the names below it, so routes for all hosts that precede those also precede the wildcard. */
+export function divertingRoutes(listener: Listener, host: string, pool: string): string[] {
+  const { routes } = viewOf(listener, host);
+  return routes.flatMap((route, at) => {
+    const isCopied = routes.slice(0, at).some((own) => hidesRoute(own, { match: { ...route.match, host } }));
+    if (isForHost(route, host) || !route.pool || route.pool === pool || isCopied) return [];
+    return `routes[${listener.routes.indexOf(route)}] of listener ${listener.name} sends some requests for ${host} to pool ${route.pool}`;
+  });
+}
+
 export function differentSettings(from: Listener, to: Listener): string[] {
   const valueOf = (listener: Listener, field: (typeof LOCAL_SETTINGS)[number]): string => String(listener[field] || '');
   return LOCAL_SETTINGS.filter((field) => valueOf(from, field) !== valueOf(to, field)).map(

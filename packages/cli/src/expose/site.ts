@@ -36,7 +36,14 @@ import { placeSite, type Site } from './place-site.ts';
 import { newPool, withBackends, withoutSiteCheck } from './pool.ts';
 import { refusal } from './refusal.ts';
 import { findRunningSite, isHidden, mainRouteOf, type RunningSite, type SitePlace } from './running-site.ts';
-import { differentSettings, droppedRules, otherPools, withRedirect, withRoutes } from './site-routes.ts';
+import {
+  differentSettings,
+  divertingRoutes,
+  droppedRules,
+  otherPools,
+  withRedirect,
+  withRoutes,
+} from './site-routes.ts';
 
 export interface Edit {
   readonly document: Document;
@@ -251,7 +258,7 @@ function editWith(plan: Plan, { routes, filters, warnings: given }: Rules): Edit
   if (isHidden(served, host))
     throw refusal(`a route of listener ${target.name} hides a name below ${host}`, 'move that name to the front');
   document = { ...document, listeners: withItem(document.listeners, served) };
-  const warnings = [...given, ...droppedRules(target, served, host)];
+  const warnings = [...given, ...droppedRules(target, served, host), ...divertingRoutes(served, host, pool.name)];
   const isCopied = (route: Route): boolean =>
     !isForHost(route, host) && !leadingRefusals(viewOf(served, host)).includes(route);
   if (!isServed && running.special.some(isCopied))
