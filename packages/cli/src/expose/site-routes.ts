@@ -25,8 +25,8 @@ const ownRoutes = ({ routes }: Listener, host: string): Route[] => routes.filter
 /** `anchor` is a route of the host whose position the new ones take. Without it, they are placed as those of a new site. */
 export function withRoutes(listener: Listener, host: string, routes: readonly Route[], anchor?: Route): Listener {
   // Each route of a wildcard stays in its place, which decides whether it applies to the names below it.
-  const staysInPlace = anchor !== undefined && host.startsWith('*');
-  const others = listener.routes.filter((route) => staysInPlace || route === anchor || !isForHost(route, host));
+  const inPlace = anchor !== undefined && host.startsWith('*') ? viewOf(listener, host).routes : [anchor];
+  const others = listener.routes.filter((route) => inPlace.includes(route) || !isForHost(route, host));
   // The key of a route without a name is its host, as it is spelled.
   const spelling = mainRouteOf(listener, host)?.match?.host ?? host;
   const part = {

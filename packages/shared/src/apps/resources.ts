@@ -111,9 +111,7 @@ function withRoutesOf(routes: readonly Route[], host: string, own: readonly Rout
   const places = new Map<number, Route[]>();
   // A wildcard that gets its first route for all requests must not hide the hosts below it.
   const isWidened = host.startsWith('*') && old.every(({ route }) => isConditional(route));
-  let place = isWidened
-    ? routes.findLastIndex((route) => !route.passthrough && coversHost(host, hostOf(route)))
-    : lastAt;
+  let place = isWidened ? Math.max(lastAt, lastBelow(routes, host)) : lastAt;
   for (const route of own.toReversed()) {
     place = old.findLast((other) => other.at <= place && hasSameRequests(other.route, route))?.at ?? place;
     places.set(place, [route, ...(places.get(place) ?? [])]);
@@ -136,5 +134,12 @@ function positionFor(routes: readonly Route[], host: string): number {
   const takerAt = routes.findIndex(isTaker);
   if (takerAt === -1) return routes.length;
   if (!host.startsWith('*')) return takerAt;
-  return Math.max(takerAt, routes.findLastIndex((route) => !route.passthrough && coversHost(host, hostOf(route))) + 1);
+  return Math.max(takerAt, lastBelow(routes, host) + 1);
+}
+
+/** Returns the position of the last route for a name below the wildcard. Routes behind a default route get no requests. */
+function lastBelow(routes: readonly Route[], wildcard: string): number {
+  const end = routes.findIndex((route) => hidesRoute(route, { match: { host: wildcard } }));
+  const reached = end === -1 ? routes : routes.slice(0, end);
+  return reached.findLastIndex((route) => !route.passthrough && coversHost(wildcard, hostOf(route)));
 }
