@@ -1,7 +1,6 @@
 /** The inverse of `expandApp`: reads a running site as an app. Applying that app changes no response. */
 import { accessFilters, admitsRequests, isProtected } from '../route-order/index.ts';
-import { PoolSchema } from '../schema/pools/pool.ts';
-import { RouteSchema } from '../schema/routes/route.ts';
+import { PoolSchema, RouteSchema } from '../schema/index.ts';
 import { omitDefaults } from '../traversal.ts';
 import { covers } from './certificates.ts';
 import { type Document, freeName, type Listener, namesOf, type Pool, type Route } from './document.ts';

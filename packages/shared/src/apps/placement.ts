@@ -1,6 +1,6 @@
 /** Makes the decisions about an app that depend on the cluster: its listeners, its certificates and when HTTP redirects. */
 import { coversHost } from '../route-order/index.ts';
-import { resolveListenerAddress } from '../schema/listeners/addresses.ts';
+import { resolveListenerAddress } from '../schema/index.ts';
 import { type CertificateContext, chooseCertificate } from './certificates.ts';
 import { type Certificate, type Document, freeName, type Listener, namesOf } from './document.ts';
 import { hostOf, isConditional, isForHost } from './hosts.ts';
