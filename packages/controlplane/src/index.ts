@@ -4,7 +4,6 @@
  */
 export { startControl } from './control.ts';
 export type * from './ports.ts';
-export { checkApp } from './features/apps/index.ts';
 export { checkDocument, type DocumentCheck } from './features/configuration/check-document.ts';
 export { dockerProvider } from './features/docker/index.ts';
 export { restoreInto } from './recovery/restore.ts';

@@ -21,3 +21,4 @@ export { kernelServices } from '../features/steering/kernel-services.ts';
 export { compileRouting } from '../state-machine/index.ts';
 export { ClientPaths } from '../features/sites/client-paths.ts';
 export { nameReport } from '../features/sites/name-report.ts';
+export { AppLog, type AppLogOptions } from '../features/apps/testing/app-log.ts';

@@ -47,15 +47,19 @@ export function replaceRoutes<R extends AnyRoute>(
   for (const [host, old] of positions)
     for (const [at, route] of inPlace(routes, old, wanted.get(host) ?? [])) inserted.getOrInsert(at, []).push(route);
   const removed = new Set([...positions.values()].flat());
-  const result: R[] = [];
-  for (let at = 0; at <= routes.length; at++) {
-    for (const route of inserted.get(at) ?? NONE) result.push(route);
-    if (at < routes.length && !removed.has(at)) result.push(routes[at] as R);
+  const parts: (readonly R[])[] = [];
+  let next = 0;
+  for (const at of [...new Set([...inserted.keys(), ...removed])].toSorted((a, b) => a - b)) {
+    parts.push(routes.slice(next, at), inserted.get(at) ?? []);
+    next = removed.has(at) ? at + 1 : at;
   }
+  parts.push(routes.slice(next));
+  // `concat` copies much faster than `flat`, but the number of arguments is limited.
+  const result = parts.length < ARGUMENTS_MAX_COUNT ? ([] as R[]).concat(...parts) : parts.flat();
   return result.length === routes.length && result.every((route, at) => route === routes[at]) ? routes : result;
 }
 
-const NONE: readonly never[] = [];
+const ARGUMENTS_MAX_COUNT = 1_000;
 const specificity = (host: string): number => (host.startsWith('*') ? host.length : Number.MAX_SAFE_INTEGER);
 const hasSameRequests = (a: AnyRoute, b: AnyRoute): boolean => hidesRoute(a, b) && hidesRoute(b, a);
 
@@ -65,11 +69,23 @@ const hasSameRequests = (a: AnyRoute, b: AnyRoute): boolean => hidesRoute(a, b) 
  */
 function inPlace<R extends AnyRoute>(routes: readonly R[], old: readonly number[], own: readonly R[]) {
   let place = old.at(-1) ?? 0;
+  const host = siteOf(routes[place] as R);
+  // A wildcard that gets its first route for all requests must not hide the hosts below it.
+  if (host.startsWith('*') && old.every((at) => isConditional(routes[at] as R)))
+    place = Math.max(place, lastReachedBelow(routes, host) + 1);
   const placed = own.toReversed().map((route): [number, R] => {
     place = old.findLast((at) => at <= place && hasSameRequests(routes[at] as R, route)) ?? place;
     return [place, isSame(routes[place], route) ? (routes[place] as R) : route];
   });
   return placed.toReversed();
+}
+
+/** Routes behind one for all requests of the wildcard are never reached, so they do not count. */
+function lastReachedBelow(routes: readonly AnyRoute[], wildcard: string): number {
+  const end = routes.findIndex((route) => hidesRoute(route, { match: { host: wildcard } }));
+  return routes
+    .slice(0, end === -1 ? undefined : end)
+    .findLastIndex((route) => widerHosts(siteOf(route)).includes(wildcard));
 }
 
 /**

@@ -1,4 +1,4 @@
-/** The API of apps on two nodes: what needs requests, admission or concurrency. `rules.test.ts` has the rules. */
+/** The API of apps on two nodes: what needs requests, admission or concurrency. The other test files have the rules. */
 import { CERTIFICATE_ONE as ONE, CERTIFICATE_TWO as TWO, freePorts } from '@flotilla/shared/testing';
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
 import { TestCluster, type TestNode } from '../../testing/index.ts';
@@ -171,11 +171,12 @@ it('keeps apps in a whole document only with keep=apps, and reports errors at th
 it('validates the configuration of a directory after its apps are placed, and applies both in one revision', async () => {
   await succeed('PUT /v1/apps/other', appOf('other'));
   const listeners = [{ name: 'secure', port: httpsPort, protocol: 'https', tls: { minVersion: '1.3' } }];
-  const config = { listeners, secrets: [{ name: 'users', value: 'ann:{SHA}x' }] };
+  await succeed('PUT /v1/secrets/users', { value: 'ann:{SHA}x' });
+  const config = { listeners };
   const apps = [appOf('shop', withTls({ filters: [{ type: 'basic-auth', users: 'users' }] }))];
   expect(await pathsOf('POST /v1/apps', { apps: [], config })).toEqual([422, 'config.listeners[0].tls.certificates']);
   const { revision, kept } = await succeed('POST /v1/apps', { apps, config });
-  expect(kept).toEqual(['apps.other', 'listeners.http']);
+  expect(kept).toEqual(['apps.other', 'listeners.http', 'secrets.users']);
   expect((await succeed('GET /v1/listeners/secure')).tls).toMatchObject({ minVersion: '1.3', certificates: ['own'] });
   expect((await succeed('GET /v1/apps')).items).toMatchObject([
     { name: 'other' },

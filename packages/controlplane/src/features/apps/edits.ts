@@ -72,14 +72,13 @@ export function undoneEdits(applied: Site, live: Site, wanted: Site): ConfigChan
 export function mergeSites(applied: Site, live: Site, wanted: Site, hasNewFilters: boolean): Merged<Site> {
   const { value, conflicts } = merge(applied, live, wanted);
   const ofRoutes = Object.keys(value.hosts).filter((origin) => {
-    const [base, theirs, yours, merged] = [applied, live, wanted, value].map(
+    const [theirs, yours, merged] = [live, wanted, value].map(
       ({ hosts }) => itemsByKey('routes', entryOf(hosts, origin)?.routes ?? []) as ReadonlyMap<string, StoredRoute>,
-    ) as [Routes, Routes, Routes, Routes];
+    ) as [Routes, Routes, Routes];
     // The filters of an app must hold for all of its requests, and a route that an edit has added would lack the new ones.
     if (hasNewFilters && [...merged.keys()].some((key) => !yours.has(key))) return true;
-    const losesOrder = [theirs, yours].some((side) => !hasSameOrder(base, side) && !hasSameOrder(side, merged));
     const [isHidden, ...wasHidden] = [merged, theirs, yours].map(hiddenKeys);
-    return losesOrder || [...(isHidden ?? [])].some((key) => !wasHidden.some((keys) => keys.has(key)));
+    return [...(isHidden ?? [])].some((key) => !wasHidden.some((keys) => keys.has(key)));
   });
   return { value, conflicts: [...new Set([...conflicts, ...ofRoutes.map((origin) => `hosts.${origin}.routes`)])] };
 }

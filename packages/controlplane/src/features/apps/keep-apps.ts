@@ -23,18 +23,25 @@ type Given = Partial<Record<Reference['list'], readonly unknown[]>> & {
   readonly listeners?: readonly Partial<Listener>[];
 };
 
-/** `extraHosts` keep their routes too, although they belong to no app yet. */
-export function keepApps(state: ReadonlyState, document: unknown, extraHosts: readonly string[] = []): KeptApps {
+/** What the apps of the same request are about to take over and to use. It is kept too. */
+interface Upcoming {
+  readonly hosts: readonly string[];
+  readonly references: readonly Reference[];
+}
+
+const NOTHING: Upcoming = { hosts: [], references: [] };
+
+export function keepApps(state: ReadonlyState, document: unknown, upcoming = NOTHING): KeptApps {
   const ifApps = appsDigest(state);
   const unchanged = { document, kept: [], ifApps, locate: (detail: ErrorDetail) => detail };
-  if (state.appClaims.size + extraHosts.length === 0) return unchanged;
+  if (state.appClaims.size + upcoming.hosts.length === 0) return unchanged;
   // The write reports the errors of a malformed document.
   const shaped = validateConfig(document, ALL_KEPT, NEWEST_LEVEL, { checksRelations: false });
   if (!shaped.ok) return unchanged;
   const { config } = shaped;
   const mentioned = new Set(config.listeners.filter(servesHttp).flatMap(({ routes }) => routes.map(siteOf)));
   const rows = liveApps(state).filter(({ owns }) => !namesIn(owns, 'host').some((host) => mentioned.has(host)));
-  const hosts = new Set([...rows.flatMap(({ owns }) => namesIn(owns, 'host')), ...extraHosts]);
+  const hosts = new Set([...rows.flatMap(({ owns }) => namesIn(owns, 'host')), ...upcoming.hosts]);
   if (hosts.size === 0) return unchanged;
   refuseOwnedNames(state, config, rows);
   const given = document as Given;
@@ -51,6 +58,7 @@ export function keepApps(state: ReadonlyState, document: unknown, extraHosts: re
     ...owned('certificates'),
     ...origins.flatMap(({ routes }) => routes.flatMap(routeReferences)),
     ...placed.needed,
+    ...upcoming.references,
   ];
   const added = missingItems(state, config, needed);
   const lists = Object.entries(added).map(([list, items]) => [

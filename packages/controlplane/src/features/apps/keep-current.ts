@@ -1,6 +1,6 @@
 /** Applying an app keeps the states of its backends and its renewed certificates, unless the file has changed them. */
 import { isSame } from '@flotilla/shared';
-import type { App, Certificate } from '@flotilla/shared/apps';
+import { type App, type Certificate, covers } from '@flotilla/shared/apps';
 import { certificateFacts } from '@flotilla/shared/runtime';
 import { KEPT_KEY } from '@flotilla/shared/schema';
 import { backendKey, type ReadonlyState } from '../../state-machine/index.ts';
@@ -53,8 +53,11 @@ export function changedCertificate(
   if (acme !== undefined) return isSame(stored?.acme, acme) ? [] : [{ name, acme }];
   const given = wish.app.certificates?.find((item) => item.name === name);
   if (given === undefined || given.acme) return [];
-  if (stored === undefined || stored.acme !== undefined || !stored.keyPem !== !given.keyPem)
-    return [withKey(keeping, given)];
+  // A stored certificate that lacks a name of the file's is not its renewal.
+  const hosts = wish.app.hosts.filter((host) => covers(given, host));
+  const isUsable = (item: Certificate | null | undefined): boolean =>
+    !!item && !item.acme && !item.keyPem === !given.keyPem && hosts.every((host) => covers(item, host));
+  if (stored === undefined || !isUsable(stored)) return [withKey(keeping, given, isUsable)];
   if (stored.certPem === given.certPem) return [];
   const applied = appliedApp?.certificates?.find((item) => item.name === name);
   const issuedMs = (pem = ''): number => certificateFacts(pem)?.notBeforeMs ?? Number.NaN;
@@ -64,12 +67,16 @@ export function changedCertificate(
   return [];
 }
 
-/** Versions have no private keys, so a rollback takes a removed certificate from the history. */
-function withKey({ state, wish }: Keeping, given: Certificate): Certificate {
+/** Versions have no private keys, so a rollback takes a removed or replaced certificate from the history. */
+function withKey(
+  { state, wish }: Keeping,
+  given: Certificate,
+  isUsable: (item?: Certificate | null) => boolean,
+): Certificate {
   const { name, keyPem } = given;
   if (keyPem !== KEPT_KEY) return given;
   const history = wish.restores === undefined ? [] : readHistory(state);
-  const earlier = history.map(({ undo }) => entryOf(undo.certificates ?? {}, name)).find((row) => row?.keyPem);
+  const earlier = history.map(({ undo }) => entryOf(undo.certificates ?? {}, name)).find(isUsable);
   if (earlier) return earlier;
   const path = joinPath(wish.prefix, certificatePath(wish.app, name, '.keyPem'));
   throw invalidApps([{ path, message: `the cluster has no key of certificate "${name}"; apply a file that has it` }]);

@@ -10,19 +10,17 @@ import {
   rulesOf,
   validateApp,
 } from '@flotilla/shared/apps';
-import { checkCertificates, routeFindings } from '@flotilla/shared/runtime';
+import { routeFindings } from '@flotilla/shared/runtime';
 import {
   ERRORS_MAX_COUNT,
   findMistakes,
-  KEPT_KEY,
   NEWEST_LEVEL,
   type Validated,
   validateConfig,
   validateRelations,
 } from '@flotilla/shared/schema';
 import { canonicalize } from '@flotilla/shared/yaml';
-import { isSealed } from '../../secrets/keyring.ts';
-import { ALL_KEPT, type DocumentCheck, findContentErrors, KEPT_PLACEHOLDER } from '../configuration/index.ts';
+import { ALL_KEPT, findContentErrors, KEPT_PLACEHOLDER } from '../configuration/index.ts';
 import { certificatePath, joinPath, poolPath, routePath } from './file-paths.ts';
 import {
   certificateReferences,
@@ -189,29 +187,4 @@ function idleCertificates(app: App, used: readonly Reference[]) {
       });
   }
   return found;
-}
-
-/** Validates a parsed app file offline, as `checkDocument` does with a configuration. Throws INVALID_CONFIG. */
-export function checkOffline(value: unknown): DocumentCheck {
-  const parsed = parseApp(value);
-  if (!parsed.ok) throw invalidApps(parsed.errors);
-  const { app, references } = parsed.value;
-  const certificates = (app.certificates ?? []).map(({ name, certPem = '', keyPem = '', acme }) => ({
-    name,
-    certPem,
-    keyPem: keyPem === KEPT_KEY || isSealed(keyPem) ? '' : keyPem,
-    ...(acme && { acme: acme as NonNullable<Config['certificates'][number]['acme']> }),
-  }));
-  const findings = checkCertificates(certificates, Date.now());
-  if (findings.errors.length > 0) throw invalidApps(findings.errors);
-  return {
-    warnings: [...parsed.warnings.map(rewordMessage), ...findings.warnings],
-    notChecked: distinct([
-      { path: 'hosts', message: 'whether the hosts, names and ports are free in the cluster' },
-      ...references.map(({ list, name, path }) => ({
-        path,
-        message: `whether the cluster has ${list.slice(0, -1)} "${name}"`,
-      })),
-    ]),
-  };
 }

@@ -3,7 +3,7 @@ import { type ErrorDetail, KIND_OF, refusesAll } from '@flotilla/shared';
 import { isConditional, siteOf, widerHosts } from '@flotilla/shared/apps';
 import { acmeWarnings, answerableChallenges } from '@flotilla/shared/schema';
 import { clusterLevel, type ReadonlyState } from '../../state-machine/index.ts';
-import { type Delta, rowsOf, steeringOf } from '../configuration/state/index.ts';
+import { type Delta, rowsOf, servedCertificate, steeringOf } from '../configuration/state/index.ts';
 import { type Batch, refuseConflicts } from './batch.ts';
 import { positionOn, serverNames, wildcardOf } from './certificate-choice.ts';
 import { unpublishedWarnings } from './client-ports.ts';
@@ -89,9 +89,15 @@ function certificateFindings(review: Review, target: Target, origin: TargetOrigi
       })),
   );
   const chosen = certificates.length === 0 ? null : review.uses.choice.chosen(listener.name, host);
-  if (chosen === null || certificates.includes(chosen) || target.leftovers.includes(keyOf('certificate', chosen)))
-    return { conflicts, warnings: [] };
-  const [path, owner] = [`hosts[${app.hosts.indexOf(host)}]`, review.ownerOf(keyOf('certificate', chosen))];
+  if (chosen === null || certificates.includes(chosen)) return { conflicts, warnings: [] };
+  const key = keyOf('certificate', chosen);
+  const isPending = !certificates.some((name) => servedCertificate(review.after, name));
+  if (isPending && target.leftovers.includes(key)) return { conflicts, warnings: [] };
+  const [path, owner] = [`hosts[${app.hosts.indexOf(host)}]`, review.ownerOf(key)];
+  if (owner === undefined && target.previous?.owns.includes(key)) {
+    const message = `${host} would keep certificate ${chosen}, which other sites need; give the new one that name, or give those sites another`;
+    return { conflicts: [...conflicts, { path, message }], warnings: [] };
+  }
   if (owner !== undefined && owner !== app.app) {
     const message = `${host} would get certificate ${chosen} of app ${owner}; remove the name from that certificate, or store it outside of apps`;
     return { conflicts: [...conflicts, { path, message }], warnings: [] };

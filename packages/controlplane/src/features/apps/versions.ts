@@ -4,6 +4,7 @@ import { FlotillaError, merge } from '@flotilla/shared';
 import { type App, namesOf, type Resources } from '@flotilla/shared/apps';
 import { KEPT_KEY } from '@flotilla/shared/schema';
 import type { ReadonlyState } from '../../state-machine/index.ts';
+import { byCodeUnit } from '../../state/table.ts';
 import { type MaintenanceFilter, splitMaintenance } from './maintenance.ts';
 import { byOrigin, expandedSite, type LiveRoutes, type Origin, readSite, type Site, withoutStates } from './site.ts';
 import { appliedVersion, currentVersion, keyOf, liveApp, namesIn } from './state/rows.ts';
@@ -38,7 +39,7 @@ export function existingApp(state: ReadonlyState, name: string): AppRow {
 export function siteOfVersion({ versions }: AppRow, version: VersionRow): Site {
   const siteOf = (item: VersionRow): Site => expandedSite(expansionOf(item));
   return versions.reduce((site, undone, at) => {
-    const before = versions[at + 1];
+    const before = versions.slice(at + 1).find(({ undoneRevision = Infinity }) => undoneRevision > undone.revision);
     if (!before || undone.revision >= version.revision || (undone.undoneRevision ?? 0) < version.revision) return site;
     return merge(siteOf(undone), siteOf(before), site).value;
   }, siteOf(version));
@@ -68,6 +69,9 @@ export function readLiveApp(state: ReadonlyState, routes: LiveRoutes, row: AppRo
   return { origins, current, site, maintenance: filter };
 }
 
+/** The order of the listeners is not part of an app. */
+const sorted = (hosts: Site['hosts']) => Object.entries(hosts).toSorted(([a], [b]) => byCodeUnit(a, b));
+
 /**
  * Returns the precondition `ifVersion` for some apps, each with the hosts that it is to have. It covers what a write would
  * replace, but not the states of backends, which a write keeps.
@@ -84,7 +88,9 @@ export function versionOfApps(
     const all = [...new Set([...namesIn(owns, 'host'), ...hosts])].toSorted();
     const site = withoutStates(readSite(state, byOrigin(all.flatMap((host) => routes.get(host) ?? [])), owns));
     const pems = namesIn(owns, 'certificate').map((name) => state.certificates.get(name)?.certPem);
-    hash.update(JSON.stringify([app, row && currentVersion(row).revision, site, pems]));
+    hash.update(
+      JSON.stringify([app, row && currentVersion(row).revision, { ...site, hosts: sorted(site.hosts) }, pems]),
+    );
   }
   return hash.digest('hex').slice(0, 32);
 }

@@ -62,7 +62,8 @@ export function proposeWithConfig(
   const own = shape(config);
   refuseConflicts(routesOfApps(own, hosts));
   const newHosts = [...hosts.keys()].filter((host) => !state.appClaims.has(keyOf('host', host)));
-  const kept = inConfigPaths(() => keepApps(state, config, newHosts));
+  const references = wishes.flatMap((wish) => wish.references);
+  const kept = inConfigPaths(() => keepApps(state, config, { hosts: newHosts, references }));
   const base = stateAfter(state, planDocument(state, shape(kept.document, keptValues(state))));
   const proposal = proposeApps(base, wishes, options);
   const { after } = previewDelta(base, proposal.delta);

@@ -7,7 +7,6 @@ import { resourceRoutes } from './resource-routes.ts';
 import type { ConfigContext } from './submit.ts';
 
 export { ALL_KEPT, canonicalConfig, KEPT_PLACEHOLDER } from './canonical.ts';
-export type { DocumentCheck } from './check-document.ts';
 export { findContentErrors } from './content-checks.ts';
 export { examineDelta, examineDocument, type Examined } from './examine.ts';
 export { guardOf, type GuardParameters, withGuardParameters } from './guard-query.ts';

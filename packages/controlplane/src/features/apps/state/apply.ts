@@ -14,10 +14,8 @@ import {
 import { basisOf, keysOfChange } from './basis.ts';
 import type { AppChange, AppRecord } from './commands.ts';
 import { evictRemoved } from './lifecycle.ts';
-import { appliedVersion, keyOf, type KeyKind, liveApp, writeApps } from './rows.ts';
-import type { AppRow, VersionRow } from './tables.ts';
-
-const VERSIONS_MAX_COUNT = 6;
+import { keyOf, type KeyKind, liveApp, withVersion, writeApps } from './rows.ts';
+import type { AppRow } from './tables.ts';
 
 export function applyAppChange(context: Context, command: AppChange): CommandResult {
   const { state } = context;
@@ -28,7 +26,7 @@ export function applyAppChange(context: Context, command: AppChange): CommandRes
   const obstacle =
     basisOf(state, command) === command.basis ? ownershipObstacle(state, command) : 'the app has changed';
   if (obstacle !== null) return refuse(context, 'VERSION_MISMATCH', obstacle);
-  if (document !== undefined || records.length > 1) context.changes.beforeLongStep();
+  context.changes.beforeLongStep();
   const planned =
     document === undefined
       ? planDelta(state, delta)
@@ -74,14 +72,10 @@ function ownershipObstacle(state: ReadonlyState, command: AppChange): string | n
   return null;
 }
 
-function rowAfter({ state, index, timeMs, author }: Context, { name, owns, version }: AppRecord): AppRow {
+function rowAfter(context: Context, { name, owns, version }: AppRecord): AppRow {
+  const { state, index } = context;
   const row = state.apps.get(name) ?? { name, index, owns: [], versions: [] };
   const isFirst = liveApp(state, name) === undefined;
-  const added: VersionRow[] = version
-    ? [{ ...version, revision: index, at: timeMs, author, owns: owns ?? [], ...(isFirst && { isFirst }) }]
-    : [];
-  const next = { name, index, owns: owns ?? row.owns, versions: [...added, ...row.versions] };
-  // The version of the last file is what edits are compared with, however many rollbacks follow it.
-  const versions = next.versions.filter((other, at) => at < VERSIONS_MAX_COUNT || other === appliedVersion(next));
-  return { ...next, versions, ...(owns === null && { removedRevision: index }) };
+  const next = version ? withVersion(context, row, { ...version, owns: owns ?? [], ...(isFirst && { isFirst }) }) : row;
+  return { ...next, index, ...(owns === null ? { removedRevision: index } : { owns }) };
 }

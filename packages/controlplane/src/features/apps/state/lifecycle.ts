@@ -5,8 +5,8 @@ import type { Context } from '../../../state/context.ts';
 import type { UndoRow } from '../../../state/rows.ts';
 import type { ReadonlyState, State } from '../../../state/state.ts';
 import type { ConfigPlan } from '../../configuration/state/index.ts';
-import { currentVersion, keyOf, liveApp, namesIn, writeApps } from './rows.ts';
-import type { AppRow } from './tables.ts';
+import { currentVersion, keyOf, liveApp, namesIn, withVersion, writeApps } from './rows.ts';
+import type { AppRow, VersionRow } from './tables.ts';
 
 /** The rows of this many removed apps are always kept, and further ones while the history can restore their resources. */
 const REMOVED_KEPT_COUNT = 100;
@@ -73,22 +73,25 @@ export function undoVersions({ state, index }: Context, revisions: readonly numb
   writeApps(state, changed);
 }
 
-/** After a rollback of the whole configuration, exactly those apps exist that did at that revision. */
-export function restoreAppsOf({ state, index }: Context, revision: number): void {
+/**
+ * After a rollback of the whole configuration, the apps are those of that revision. Each gets its version of that time
+ * back, as in a rollback of the app itself.
+ */
+export function restoreAppsOf(context: Context, revision: number): void {
+  const { state, index } = context;
   const hasResources = resourceFinder(state);
-  const existed = ({ versions }: AppRow): boolean => {
-    const oldest = versions.at(-1);
-    return oldest !== undefined && (oldest.revision <= revision || oldest.isFirst !== true);
-  };
-  const rows = allRows(state);
-  const younger = rows.filter((row) => row.removedRevision === undefined && !existed(row));
-  writeApps(
-    state,
-    younger.map((row) => removed(row, index)),
-  );
-  const missing = rows.filter((row) => (row.removedRevision ?? 0) > revision && existed(row) && hasResources(row));
-  // Of two apps that have had the same host, the one that was removed first is the one from that time.
-  for (const row of missing.toSorted((a, b) => (a.removedRevision ?? 0) - (b.removedRevision ?? 0)))
-    if (namesIn(row.owns, 'host').some((host) => !state.appClaims.has(keyOf('host', host))))
-      writeApps(state, [revived(row, index)]);
+  const isAtRevision = ({ revision: start, undoneRevision = Infinity }: VersionRow): boolean =>
+    start <= revision && revision < undoneRevision;
+  const changed = allRows(state).flatMap((row): AppRow | [] => {
+    const { versions, removedRevision } = row;
+    if ((removedRevision ?? Infinity) <= revision) return [];
+    const [version, current] = [versions.find(isAtRevision), currentVersion(row)];
+    // If the version of that time is no longer stored, the differences from the current one count as edits.
+    const existed = version ? (version.removedRevision ?? Infinity) > revision : versions.at(-1)?.isFirst !== true;
+    const { app, expansion, owns } = version ?? { ...current, owns: row.owns };
+    if (!existed || !hasResources({ ...row, owns })) return removedRevision === undefined ? removed(row, index) : [];
+    if (removedRevision === undefined && app === current.app && expansion === current.expansion) return [];
+    return withVersion(context, row, { app, expansion, owns, restores: (version ?? current).revision });
+  });
+  writeApps(state, changed);
 }

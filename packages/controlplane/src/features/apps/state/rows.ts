@@ -1,6 +1,9 @@
 /** Reads and writes the rows of apps, and keeps their claims consistent with them. */
+import type { Context } from '../../../state/context.ts';
 import type { ReadonlyState, State } from '../../../state/state.ts';
 import type { AppRow, VersionRow } from './tables.ts';
+
+const VERSIONS_MAX_COUNT = 6;
 
 export type KeyKind = 'host' | 'pool' | 'certificate' | 'listener';
 
@@ -27,6 +30,20 @@ export const currentVersion = ({ versions }: AppRow): VersionRow =>
 export const appliedVersion = (row: AppRow): VersionRow =>
   row.versions.find(({ undoneRevision, restores }) => (undoneRevision ?? restores) === undefined) ??
   currentVersion(row);
+
+/** Returns the row of an app that exists, and has this version as its current one. */
+export function withVersion(
+  { index, timeMs, author }: Context,
+  { name, versions, removedRevision }: AppRow,
+  content: Omit<VersionRow, 'revision' | 'at' | 'author'>,
+): AppRow {
+  const ended = (version: VersionRow): VersionRow =>
+    removedRevision === undefined ? version : { removedRevision, ...version };
+  const all = [{ ...content, revision: index, at: timeMs, author }, ...versions.map(ended)];
+  const row = { name, index, owns: content.owns, versions: all };
+  // The version of the last file is what edits are compared with, however many rollbacks follow it.
+  return { ...row, versions: all.filter((version, at) => at < VERSIONS_MAX_COUNT || version === appliedVersion(row)) };
+}
 
 /** Changes whenever any app does. */
 export const appsDigest = ({ apps }: ReadonlyState): string => `${apps.lo}.${apps.hi}`;

@@ -21,6 +21,8 @@ export interface VersionRow extends VersionContent {
   readonly isFirst?: true;
   /** The revision with which a guard has undone this version. */
   readonly undoneRevision?: number;
+  /** The first revision after this version in which the app did not exist, if it has been created again since. */
+  readonly removedRevision?: number;
 }
 
 export interface AppRow {
