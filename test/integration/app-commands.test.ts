@@ -155,7 +155,9 @@ it('applies all apps of a directory or none, with the locations of errors, and k
   write('sites/cluster.json', { ...SHARED, pools });
   second('hosts: [two.test]\nroutes: [{ pool: shared }]');
   expect(await apply(64, directory, '--merge')).toContain('directory of their own');
-  await apply(0, directory);
+  write('sites/saved.yaml', '# revision 1 of 2025-01-01T00:00:00.000Z\nsecrets: []');
+  expect(await apply(0, directory)).toContain('warning: revision comments do not count');
+  await run(0, 'diff', directory);
   expect(await Promise.all(['one', 'two', 'stays'].map((app) => visit(`${app}.test`)))).toEqual(['b1', 'b2', 'b1']);
   await run(0, 'delete', 'app', 'two');
 });

@@ -4,7 +4,7 @@ import { type AppDryRunResponse, type AppOutcome, EXIT, type Guard } from '@flot
 import { CliError } from '../cli-error.ts';
 import { type ApiClient, joinQueries } from '../client/index.ts';
 import { type ApiContext, apiContext, confirm } from '../command-base/index.ts';
-import { type ConfigFiles, rejectWarnings } from '../document/index.ts';
+import { type ConfigFiles, isAppFile, originOf, rejectWarnings } from '../document/index.ts';
 import { awaitVerdict, followGuard, type GuardOptions, guardQuery, isRejected, whenWritten } from '../guards/index.ts';
 import { renderDiff } from '../output/diff.ts';
 import { colors, remark, renderValue, show, showDone } from '../output/index.ts';
@@ -51,6 +51,8 @@ function readInput(files: ConfigFiles, options: Partial<AppApplyOptions>): AppIn
       EXIT.usage,
       `${option} cannot work for the cluster's part of ${files.path}, which replaces what the cluster has. Keep the apps in a directory of their own`,
     );
+  if (!options.overwrite && files.files.some((file) => !isAppFile(file) && originOf(file.text) !== null))
+    input.warn([{ path: '', message: 'revision comments do not count in a directory, so nothing is merged' }]);
   if (options.commit !== undefined)
     remark('--commit is not needed for apps: the cluster remembers each by its name, and does not look at Git.');
   return input;
