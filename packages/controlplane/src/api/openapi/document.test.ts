@@ -19,13 +19,14 @@ interface Operation {
   responses: Record<string, { headers?: object; content?: Content }>;
 }
 
-const DOCUMENT_MAX_BYTES = 610_000;
+const DOCUMENT_MAX_BYTES = 660_000;
 /** HTTP itself, or another part of the document, describes these. */
 const GENERIC_HEADER =
   /^(content-.*|transfer-encoding|connection|keep-alive|date|vary|allow|cache-control|sec-fetch-.*)$/;
 const POOL = { health: { protocol: 'none' }, backends: [{ id: 'one', address: '127.0.0.1:9' }] };
 /** The server validates these bodies before the query and the headers. */
 const BODIES: Record<string, object> = {
+  postApps: { apps: [] },
   postBlocks: { addresses: ['203.0.113.7'], ttlMs: 1_000 },
   postConfigInputs: { file: { saved: { revision: 1, at: 1 } }, document: {} },
   postConfigRollback: { revision: 1 },
@@ -59,7 +60,7 @@ const namesIn = (location: string, { parameters }: Operation): string[] =>
 const headersOf = ({ headers = {} }: { headers?: object }): string[] =>
   Object.keys(headers).map((name) => name.toLowerCase());
 
-it('keeps the document under 610 kB, with its named types', () => {
+it('keeps the document under 660 kB, with its named types', () => {
   expect(Buffer.byteLength(served.text)).toBeLessThan(DOCUMENT_MAX_BYTES);
   const names = [...Object.keys(NAMED_SCHEMAS), 'PoolInput', 'PoolPatch', 'RateLimitFilterInput'];
   expect(names.filter((name) => !(name in served.body.components.schemas))).toEqual([]);

@@ -159,7 +159,7 @@ function errorResponses(route: RouteOptions, components: Components): object {
     ...(route.config?.role === undefined ? [] : [400, 401, 403, 429, 503]),
     ...(route.url.includes(':') ? [404] : []),
     ...(route.method === 'GET' ? [] : [409, 504]),
-    ...(isConditional ? [412, 422] : []),
+    ...(isConditional || (route.url.startsWith('/v1/apps') && route.method !== 'GET') ? [412, 422] : []),
   ];
   const listed = statuses.map((status) => {
     const codes = Object.entries(ERROR_CODES).filter(([, info]) => info.status === status);

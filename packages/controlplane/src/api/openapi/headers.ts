@@ -32,7 +32,7 @@ export const REQUEST_HEADERS: readonly Header[] = [
   {
     name: 'If-Match',
     description: 'Write only if the whole configuration still has this `ETag`, or with `*`, if the resource exists.',
-    appliesTo: changesConfig,
+    appliesTo: (endpoint) => changesConfig(endpoint) || endpoint === 'POST /v1/apps',
   },
   {
     name: 'If-None-Match',

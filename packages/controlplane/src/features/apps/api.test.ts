@@ -116,6 +116,7 @@ it('never mixes simultaneous versions of one app, and gives a host to only one o
 it('fails on an outdated version of the app, but not after changes of other apps or states', async () => {
   await succeed('PUT /v1/apps/shop', appOf('shop'));
   const { version } = await succeed('GET /v1/apps/shop');
+  expect((await call('PUT /v1/apps/shop', appOf('shop'), { headers: { 'if-none-match': '*' } })).status).toBe(400);
   await succeed('PUT /v1/apps/blog', appOf('blog'));
   await succeed('PATCH /v1/pools/shop/backends/127-0-0-1-9', { state: 'draining' });
   const next = appOf('shop', { hosts: ['shop.test', 'www.shop.test'] });

@@ -11,7 +11,7 @@ import {
 } from '@flotilla/shared';
 import { ERRORS_MAX_COUNT } from '@flotilla/shared/schema';
 import type { FastifyReply, FastifyRequest } from 'fastify';
-import { commit, conditions, type WriteParameters } from '../../api/exchange.ts';
+import { commit, conditions, createsOnly, type WriteParameters } from '../../api/exchange.ts';
 import { revisionMismatch } from '../../api/revision.ts';
 import { markAdmitted } from '../../host/admitted.ts';
 import type { Draft } from '../../host/cluster-host.ts';
@@ -60,6 +60,10 @@ export async function submitApps(exchange: Exchange, { propose, usesDefaultGuard
   const { context, request, reply } = exchange;
   const host = context.host();
   const query = request.query as AppParameters;
+  const { headers, routeOptions } = request;
+  // Only a request that can replace the whole configuration may depend on its revision.
+  if (createsOnly(request) || (headers['if-match'] !== undefined && routeOptions.url !== '/v1/apps'))
+    throw new FlotillaError('BAD_REQUEST', 'an app has no ETag; use ifVersion instead of If-Match or If-None-Match');
   await needLevel(host, LEVEL_OF.apps, 'apps');
   const { key, ...origin } = conditions(request, host, () => true);
   const envelope = { type: 'app.change', ...origin, request: fingerprint(request) } as const;
