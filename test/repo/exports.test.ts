@@ -12,6 +12,7 @@ const run = promisify(execFile);
 const EXTRA_ENTRIES: Readonly<Record<string, string>> = {
   '@flotilla/shared/schema': 'loads TypeBox, which the proxy threads and the pure folders must not load',
   '@flotilla/shared/api': 'loads TypeBox; the types of the responses are also exported from "."',
+  '@flotilla/shared/apps': 'loads TypeBox; its short names, such as `Route` and `Pool`, would be ambiguous in "schema"',
   '@flotilla/shared/traversal': 'for the dashboard, which bundles it and has no modules of Node.js',
   '@flotilla/shared/outcomes': 'for the dashboard too, which bundles it',
   '@flotilla/shared/spare': 'for the dashboard too, which bundles it',

@@ -25,6 +25,11 @@ const PLAIN_SITES = ['plain.w.test', 'default.test'];
 const ALL_HOSTS = [...Object.values(HOSTS).flat(), ...PLAIN_SITES];
 const PATHS = ['/', '/api/v', '/admin', '/extra'];
 const DENY = { type: 'deny', when: { pathPrefix: '/admin' } };
+/** The position of a new host depends on such routes. No request of the test matches them. */
+const FOR_ALL_HOSTS = [
+  { match: { pathPrefix: '/.git' }, respond: { status: 404 } },
+  { match: { pathPrefix: '/static' }, pool: 'shared' },
+];
 const GUARD = { confirmWithinMs: 60_000 };
 
 const authority = await TestAuthority.create();
@@ -142,7 +147,7 @@ class Scenario {
     const sites = [...PLAIN_SITES.filter(() => this.#chance(0.8)), ...(hasLegacy ? ['legacy.test'] : [])];
     const poolOf = (host: string): string => (host === 'legacy.test' ? 'old' : 'shared');
     const routes = [
-      ...(this.#chance() ? [{ match: { pathPrefix: '/.git' }, respond: { status: 404 } }] : []),
+      ...(this.#chance() ? FOR_ALL_HOSTS : []),
       ...sites.map((host) => ({ match: { host }, pool: poolOf(host) })),
       ...(this.#chance() ? [{ respond: { status: 421 } }] : []),
     ];

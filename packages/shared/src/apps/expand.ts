@@ -1,6 +1,6 @@
 /** Expands an app into listeners, routes, pools and certificates. The result depends only on the arguments. */
-import { actionsOf } from '../schema/actions/index.ts';
-import { backendId } from '../short-forms/backend.ts';
+import { actionsOf } from '../schema/index.ts';
+import { backendId } from '../short-forms/index.ts';
 import type { Filter, Listener, Pool, Route } from './document.ts';
 import { canonicalHost, hostOf, isAddress, isConditional, isExactName } from './hosts.ts';
 import type { HostPlacement, ListenerRef, Placement } from './placement.ts';

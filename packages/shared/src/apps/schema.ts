@@ -1,16 +1,22 @@
 /** Schema of an app. It reuses the fields of pools, routes, filters, certificates and listeners. */
 import Type, { type TSchema } from 'typebox';
 import type { ErrorDetail } from '../errors.ts';
-import { AcmeSchema } from '../schema/certificates/acme.ts';
-import { CertificateSchema } from '../schema/config.ts';
-import { filterList } from '../schema/filters/index.ts';
-import { closed, id, orNull, withDefault } from '../schema/language/build.ts';
-import { text } from '../schema/language/fields.ts';
-import { NEWEST_LEVEL } from '../schema/language/levels.ts';
-import { ListenerSchema } from '../schema/listeners/listener.ts';
-import { PoolSchema } from '../schema/pools/pool.ts';
-import { RouteSchema } from '../schema/routes/route.ts';
-import { type Validated, validateItem } from '../schema/validate.ts';
+import {
+  AcmeSchema,
+  CertificateSchema,
+  closed,
+  filterList,
+  id,
+  ListenerSchema,
+  NEWEST_LEVEL,
+  orNull,
+  PoolSchema,
+  RouteSchema,
+  text,
+  type Validated,
+  validateItem,
+  withDefault,
+} from '../schema/index.ts';
 import type { Acme, Certificate, Filter, Listener, Pool, Route } from './document.ts';
 import { canonicalHost } from './hosts.ts';
 

@@ -8,6 +8,7 @@ export { WEBHOOK_FORMATS, type WebhookConfig, problemSettingErrors } from './web
 export { canonicalIp, isCidr, isHostName, isIpv4, isIpv6, isUnicast, parseAddress } from '../net/index.ts';
 export * from './address-range.ts';
 export * from './language/build.ts';
+export { text } from './language/fields.ts';
 export { checkShape, ErrorCollector } from './language/check.ts';
 export * from './config.ts';
 export type { DiscoverConfig } from './pools/discover.ts';
