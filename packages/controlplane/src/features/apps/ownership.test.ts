@@ -316,6 +316,12 @@ describe('a whole-cluster file', () => {
     expect([log.describe('shop').edits, log.applyCluster({}).changed]).toEqual([[], false]);
   });
 
+  it("whose wildcard certificate covers an app leaves the app's own certificate on the listener", () => {
+    log.apply(appOf('shop', { certificates: [shop] }));
+    log.applyCluster({ listeners: [https([], { certificates: ['wild'] })], certificates: [wild] });
+    expect(log.state.listeners.get('https')?.tls?.certificates).toEqual(['wild', 'shop']);
+  });
+
   it('cannot change a pool of an app that it does not contain, nor overwrite an app that was applied meanwhile', () => {
     log.apply(appOf('shop'));
     expect(refusalOf(() => log.applyCluster({ pools: [{ name: 'shop' }] }))).toContain('pools[0]: belongs to app shop');

@@ -42,7 +42,6 @@ export { changedNames } from './changed-names.ts';
 export { planConfigCommand, revisionMismatchOf } from './config-commands.ts';
 export { commitPlan, isEmptyPlan, planDocument, undoOf } from './config-plan.ts';
 export { type Delta, DeltaSchema, EMPTY_DELTA, planDelta, planDeltaRows } from './delta.ts';
-export { diffConfig } from './diff.ts';
 export { backendIds, discoveredId, isDiscovered, markPool, readDiscover } from './found-backends.ts';
 export { readDocument, readPlannedParts } from './history.ts';
 export type * from './hooks.ts';
@@ -50,7 +49,7 @@ export { undoInputs } from './inputs.ts';
 export { certificateNames, EMPTY_DOCUMENT, withoutReferences } from './item-relations.ts';
 export { keptValues, KINDS, ownerOf, rowsOf } from './kinds.ts';
 export { compiledRoute, mergeRoutes, readProvidedRoutes } from './merged-routes.ts';
-export type { Change, ConfigCommand, ConfigPlan, Planned, PlannedOk, ResourceCommand } from './plan-result.ts';
+export type { Change, ConfigPlan, Planned, PlannedOk, ResourceCommand } from './plan-result.ts';
 export { stateAfter } from './planned-state.ts';
 export { bgpPropagationMs, dnsPropagationMs, propagationMs } from './propagation.ts';
 export {
