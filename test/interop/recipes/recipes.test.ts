@@ -120,7 +120,8 @@ const CHECKS: Readonly<Record<string, (recipe: string) => Promise<void>>> = {
     expect([await bodyOf('/'), await bodyOf('https://blog.example.test/')]).toEqual(['first', 'second']);
     const unknown = { headers: { host: 'other.example.test' } };
     expect(await statusOf('/', unknown)).toBe(503);
-    await site.shell(site.block(recipe, 'sh'));
+    const [, command = '', name = '', route = ''] = /^flotilla (\S+) (\S+) '(.*)'$/.exec(site.block(recipe, 'sh'))!;
+    await site.flotilla([command, name, route]);
     expect([await statusOf('/', unknown), await bodyOf('/')]).toEqual([404, 'first']);
   },
 
@@ -134,7 +135,7 @@ const CHECKS: Readonly<Record<string, (recipe: string) => Promise<void>>> = {
 
   async websocket(recipe) {
     const options = {
-      ca: site.pebble.rootPem,
+      ca: site.roots,
       headers: { host: 'chat.example.test' },
       servername: 'chat.example.test',
     };
@@ -226,7 +227,7 @@ const CHECKS: Readonly<Record<string, (recipe: string) => Promise<void>>> = {
 
   async grpc() {
     await site.waitForHealth('rpc', /("verdict":"up".*){2}/);
-    const secure = credentials.createSsl(Buffer.from(site.pebble.rootPem));
+    const secure = credentials.createSsl(Buffer.from(site.roots.join('\n')));
     const client = new Client(`${HOST}:${site.port(443)}`, secure, {
       'grpc.ssl_target_name_override': 'rpc.example.test',
       'grpc.default_authority': 'rpc.example.test',
@@ -319,7 +320,7 @@ describe.skipIf(!['pebble', 'certbot', 'psql', 'setpriv'].every(has) || postgres
     const random = new SeededRandom();
     const order = recipes.map((recipe) => ({ recipe, rank: random.next() })).sort((a, b) => a.rank - b.rank);
     for (const { recipe } of order) {
-      await site.trustPebble();
+      await site.storeCertificates();
       await around.prepare(recipe);
       // psql cannot choose its source address.
       const edit = (yaml: string): string => (recipe === 'postgresql' ? yaml.replace(OFFICE, HOST) : yaml);
@@ -340,22 +341,19 @@ describe.skipIf(!['pebble', 'certbot', 'psql', 'setpriv'].every(has) || postgres
   it('redirects an app that gains HTTPS only once it has its certificate', async () => {
     const app = {
       app: 'late',
-      hosts: ['late.example.test'],
+      hosts: ['late.test'],
       backends: [`${HOST}:${site.port(11)}`],
       httpPort: site.port(80),
     };
     const apply = (fields: object): ReturnType<Site['flotilla']> =>
       site.flotilla(['apply', '--yes', site.scratch.file('late.json', JSON.stringify({ ...app, ...fields }))]);
-    await site.trustPebble();
+    await site.storeCertificates();
     expect((await apply({})).stdout).toContain('Serving http://');
     const { stdout } = await apply({
       httpsPort: site.port(443),
       acme: { directory: site.pebble.directory, ca: 'pebble' },
     });
     expect(stdout).toMatch(/is valid until[^]*HTTP redirects to HTTPS\nServing https:/);
-    expect([await statusOf('http://late.example.test/'), await bodyOf('https://late.example.test/')]).toEqual([
-      308,
-      'first',
-    ]);
+    expect([await statusOf('http://late.test/'), await bodyOf('https://late.test/')]).toEqual([308, 'first']);
   });
 });

@@ -10,6 +10,7 @@ import { request as httpsRequest, type RequestOptions } from 'node:https';
 import { text } from 'node:stream/consumers';
 import { expect } from 'vitest';
 import { parse } from 'yaml';
+import { TestAuthority } from '@flotilla/dataplane/testing';
 import { freePorts, waitFor } from '@flotilla/shared/testing';
 import { Cluster, type ClusterNode } from '../../harness/cluster.ts';
 import { Pebble } from '../../harness/pebble.ts';
@@ -51,6 +52,9 @@ export class Site {
   readonly pebble = new Pebble();
   /** The base of relative URLs. */
   origin = '';
+  /** The CAs of the certificates that the node presents. */
+  roots: string[] = [];
+  #wildcard = {};
   #node!: ClusterNode;
   #ports: readonly number[] = [];
 
@@ -74,6 +78,11 @@ export class Site {
     resources.defer(() => pebble.close());
     // Pebble rejects some nonces on purpose, and certbot gives up after two in a row.
     await pebble.start({}, { PEBBLE_WFE_NONCEREJECT: '0' });
+
+    const authority = await TestAuthority.create();
+    const { certPem, keyPem } = await authority.issue('*.example.test');
+    this.#wildcard = { certPem: `${certPem}\n${authority.certPem}`, keyPem };
+    this.roots = [pebble.rootPem, authority.certPem];
 
     this.script('flotilla', `exec '${REPOSITORY}flotilla' "$@"`);
     await waitFor('the node to start', async () => (await this.#node.call('GET', '/ready')).body.operational);
@@ -121,9 +130,10 @@ export class Site {
     mkdirSync(directory, { recursive: true });
     for (const [at, block] of this.#blocks(recipe, 'yaml').entries()) {
       const file = parse(edit(block)) as Record<string, unknown>;
-      // A public name would get its certificate from Let's Encrypt without this.
-      const acme = 'certificate' in file ? {} : { acme: { directory: this.pebble.directory, ca: 'pebble' } };
-      const defaults = 'app' in file && { httpPort: this.port(80), httpsPort: this.port(443), ...acme };
+      // All public names get their certificates alike, so only one recipe orders them.
+      const ordered = { acme: { directory: this.pebble.directory, ca: 'pebble' } };
+      const tls = recipe === 'https' ? ordered : { certificate: 'wildcard' };
+      const defaults = 'app' in file && { httpPort: this.port(80), httpsPort: this.port(443), ...tls };
       writeFileSync(`${directory}/${at}.json`, JSON.stringify({ ...defaults, ...file }));
     }
     const result = await this.flotilla(['apply', '--yes', ...flags, directory]);
@@ -135,8 +145,9 @@ export class Site {
     return output;
   }
 
-  /** Stores the CA of Pebble's API. A cluster file deletes it while no app refers to it. */
-  async trustPebble(): Promise<void> {
+  /** Stores the CA of Pebble's API and a wildcard certificate. A cluster file deletes them while no app uses them. */
+  async storeCertificates(): Promise<void> {
+    await this.#node.callUntilOk('PUT', '/v1/certificates/wildcard', this.#wildcard);
     await this.#node.callUntilOk('PUT', '/v1/certificates/pebble', { certPem: this.pebble.caPem });
   }
 
@@ -170,7 +181,7 @@ export class Site {
     const { protocol, hostname: host, port: written, pathname, search } = new URL(url, this.origin);
     const [send, usual] = protocol === 'https:' ? [httpsRequest, 443] : [httpRequest, 80];
     const port = this.port(written || usual);
-    const target = { host: HOST, port, path: pathname + search, servername: host, ca: this.pebble.rootPem };
+    const target = { host: HOST, port, path: pathname + search, servername: host, ca: this.roots };
     const request = send({ ...target, agent: false, ...options, headers: Object.assign({ host }, options.headers) });
     request.on('error', () => undefined).end(body);
     return ((await once(request, 'response')) as [IncomingMessage])[0];
