@@ -162,6 +162,7 @@ it('keeps apps in a whole document only with keep=apps, and reports errors at th
     'apps.shop',
     'listeners.https',
   ]);
+  expect(await pathsOf('PUT /v1/config?keep=app', document)).toEqual([400, 'querystring.keep']);
   await succeed('PUT /v1/config?keep=apps', document);
   expect(await succeed('PUT /v1/config?keep=apps,states', document)).toMatchObject({ changed: false });
   expect((await succeed('GET /v1/apps')).items).toMatchObject([{ name: 'shop', isEdited: false }]);

@@ -1,5 +1,5 @@
 /** The parameter `keep`, with which a whole document leaves operational values and apps as they are. */
-import type { ErrorDetail } from '@flotilla/shared';
+import { type ErrorDetail, FlotillaError } from '@flotilla/shared';
 import Type from 'typebox';
 import type { Keyring } from '../../secrets/keyring.ts';
 import type { ReadonlyState } from '../../state-machine/index.ts';
@@ -28,9 +28,8 @@ declare module '../../node/feature-hooks.ts' {
 export const KEEP_PARAMETERS = {
   keep: Type.Optional(
     Type.String({
-      pattern: '^(certificates|states|apps)(,(certificates|states|apps)){0,2}$',
       description:
-        'Current values to keep unless the document explicitly changes them: renewed `certificates` (including rotated secrets), `states` of backends, and the `apps` for whose hosts it has no route. A dry run lists them in `kept`.',
+        'A comma-separated list of current values to keep unless the document explicitly changes them: renewed `certificates` (including rotated secrets), `states` of backends, and the `apps` for whose hosts it has no route. A dry run lists them in `kept`.',
     }),
   ),
   base: Type.Optional(
@@ -41,7 +40,15 @@ export const KEEP_PARAMETERS = {
   ),
 };
 
-export const keptValuesIn = (keep: string): Kept[] => keep.split(',').filter((item) => item !== 'apps') as Kept[];
+/** Throws BAD_REQUEST for an unknown word. Returns all but `apps`. */
+export function keptValuesIn(keep: string): Kept[] {
+  const words = keep.split(',').filter((word) => word !== 'apps');
+  if (words.every((word) => word === 'certificates' || word === 'states')) return words;
+  const details = [
+    { path: 'querystring.keep', message: 'must list certificates, states or apps, separated by commas' },
+  ];
+  throw new FlotillaError('BAD_REQUEST', 'keep has an unknown value; nothing was changed', { details });
+}
 
 /** Substitutes the current certificates and states that `keep` names. */
 export function keepCurrentValues<T>(
