@@ -12,6 +12,7 @@ const TERMS: readonly (readonly [api: string | RegExp, cli: string])[] = [
   [/GET \/v1\/config\/history(?![/?])/, `${FLOTILLA} history`],
   ['GET /v1/apps lists', `${FLOTILLA} apps lists`],
   ['?takeOver=true', '--take-over'],
+  ['an app has no ETag; use ifVersion instead of If-Match or If-None-Match', 'an app has no revision of its own'],
   [/\?edits=(merge|overwrite)/g, '--$1'],
   ['GET /v1/guards lists', `${FLOTILLA} guards lists`],
   ['GET /v1/listeners, /v1/pools and so on list', `${FLOTILLA} get config and ${FLOTILLA} members show`],
