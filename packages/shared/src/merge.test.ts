@@ -56,7 +56,9 @@ const filters = (names: string) => ({ filters: names.split('').map((name) => ({ 
 const allow = (names: string) => ({ allow: names.split('') });
 const sameRoutes = (names: string) => ({ routes: names.split('').map((pool) => ({ match: {}, pool })) });
 
-it.each([
+type List = (names: string) => object;
+
+it.each<[title: string, List, base: string, theirs: string, yours: string, merged: string]>([
   ['filters that both sides add', filters, 'a', 'ab', 'ca', 'cab'],
   ['filters that both add at one position', filters, '', 'a', 'b', 'ab'],
   ['a filter ahead of one that they edit', filters, 'a', 'A', 'ba', 'bA'],
@@ -68,7 +70,7 @@ it.each([
   expect(merge<object>(list(base), list(theirs), list(yours))).toEqual({ value: list(merged), conflicts: [] });
 });
 
-it.each([
+it.each<[title: string, List, base: string, theirs: string, yours: string]>([
   ['both sides edit one filter', filters, 'a', 'b', 'c'],
   ['one side edits a filter that the other removes', filters, 'ab', 'Ab', 'b'],
   ['both sides reorder the filters', filters, 'abc', 'bac', 'acb'],
