@@ -123,6 +123,15 @@ it('gives an alias the access rules of the name that its backends have, and none
   ]);
 });
 
+it('gives an alias the access rules of a pool that has found its backend through DNS', () => {
+  const before = stored({
+    ...cluster(web([{ ...own, filters: [LOGIN] }])),
+    pools: [{ name: 'shop', discover: { name: 'shop.internal', port: 80 } }],
+  });
+  const discovered = [{ pool: 'shop', backends: [{ address: SHOP }] }];
+  expect(routesOf(expose(before, 'b.test', SHOP, { discovered }).document)).toContain('b.test>b-test basic-auth');
+});
+
 it('lets two names with different rules get a further server, if they share their servers', () => {
   const both = cluster(
     web([

@@ -15,14 +15,27 @@ export interface Opening {
   readonly closedUrl: string;
 }
 
+export interface Discovered {
+  readonly pool: string;
+  readonly backends: readonly { readonly address: string }[];
+}
+
 interface Subject {
   readonly host: string;
   readonly running: RunningSite;
+  readonly discovered: readonly Discovered[] | undefined;
 }
 
 /** The check runs here and not in the cluster, whose nodes may be too old for it. */
-export function findOpening(current: Document, edited: Document, { host, running }: Subject): Opening | null {
-  const [before, after] = [accessView(current), accessView(edited)];
+export function findOpening(current: Document, edited: Document, subject: Subject): Opening | null {
+  const { host, running, discovered = [] } = subject;
+  const found = new Map(discovered.map(({ pool, backends }) => [pool, backends]));
+  const accessViewOf = ({ listeners, pools }: Document) =>
+    accessView({
+      listeners,
+      pools: pools.map((pool) => ({ ...pool, backends: [...(pool.backends ?? []), ...(found.get(pool.name) ?? [])] })),
+    });
+  const [before, after] = [accessViewOf(current), accessViewOf(edited)];
   const servers = isHidden(running.listener, host) ? [] : before.backendsOf(running.main?.pool ?? '');
   const analysis = new BackendAnalysis({ isStrict: true });
   const changedPools = edited.pools.filter((pool) => !current.pools.includes(pool)).map(({ name }) => name);

@@ -17,6 +17,7 @@ import {
 import { virtualIp } from '@flotilla/shared/schema';
 import { CliError } from '../cli-error.ts';
 import { FLOTILLA } from '../invocation.ts';
+import type { Discovered } from './lost-protection.ts';
 import type { Backends } from './pool.ts';
 
 export interface Site extends Backends {
@@ -40,6 +41,8 @@ export interface Site extends Backends {
   readonly issued?: readonly string[];
   /** True if the cluster supports `health.headers`. */
   readonly hasCheckHeaders?: boolean;
+  /** The backends that pools have found through DNS. */
+  readonly discovered?: readonly Discovered[];
   /** Maps the listeners that an app has to itself to that app. */
   readonly listenerOwners?: ReadonlyMap<string, string>;
 }

@@ -55,17 +55,3 @@ function withPath(pool: Pool, path: string | undefined): Pool {
 }
 
 const comparable = (address: string): string => (isSocketAddress(address) ? address : address.toLowerCase());
-
-/**
- * Removes what the check has taken from a site, so that `expandApp` derives it again. A check for another host than
- * `hosts` was written by hand, and stays. `staleHeaders` are lines in lower case, such as `x-forwarded-proto: http`.
- */
-export function withoutSiteCheck(pool: Pool, hosts: readonly (string | null)[], staleHeaders: readonly string[]): Pool {
-  const { host = null, headers = {}, ...health } = pool.health ?? {};
-  if (pool.health === undefined || health.port || (health.protocol ?? 'http') !== 'http' || !hosts.includes(host))
-    return pool;
-  const kept = Object.entries(headers).filter(
-    ([name, value]) => !staleHeaders.includes(`${name.toLowerCase()}: ${value}`),
-  );
-  return { ...pool, health: { ...health, ...(kept.length > 0 && { headers: Object.fromEntries(kept) }) } };
-}

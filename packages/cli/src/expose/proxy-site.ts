@@ -1,6 +1,6 @@
 /** The edit of `flotilla proxy`. Its route is for all hosts, which no app can have, so only its pool is expanded. */
 import { isDeepStrictEqual } from 'node:util';
-import { accessFilters, EXIT, formatHostPort, refusesAll } from '@flotilla/shared';
+import { EXIT, formatHostPort } from '@flotilla/shared';
 import {
   type Document,
   expandApp,
@@ -16,6 +16,7 @@ import {
 import { CliError } from '../cli-error.ts';
 import { type Backends, newPool, withBackends } from './pool.ts';
 import { mainRouteOf } from './running-site.ts';
+import { remainderOf } from './site-rules.ts';
 import type { Edit } from './site.ts';
 import { whyNothingIsVerified } from './unused-options.ts';
 
@@ -50,12 +51,6 @@ function listenerOn({ listeners }: Document, port: number): Listener {
   if (found.protocol === 'http') return found;
   const owner = `the ${found.protocol} listener ${found.name}`;
   throw new CliError(EXIT.failure, `port ${port} belongs to ${owner}; choose another port`);
-}
-
-/** Returns what stays of a route that has had another action. */
-function remainderOf(route: Route = {}): Route {
-  const filters = refusesAll(route) ? [] : accessFilters(route);
-  return { ...(route.name !== undefined && { name: route.name }), ...(filters.length > 0 && { filters }) };
 }
 
 /** An https server rejects a Host that differs from its name, such as the localhost:8080 of our clients. */

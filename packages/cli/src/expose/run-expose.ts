@@ -38,7 +38,10 @@ const BACKEND_WAIT_MS = 15_000;
 const SERVED_WAIT_MS = 5_000;
 
 export interface ExposeOptions
-  extends Omit<Site, 'host' | 'acmeCaPem' | 'issued' | 'redirectPort' | 'hasCheckHeaders' | 'listenerOwners'>,
+  extends Omit<
+      Site,
+      'host' | 'acmeCaPem' | 'issued' | 'redirectPort' | 'hasCheckHeaders' | 'listenerOwners' | 'discovered'
+    >,
     GuardOptions {
   /** The long flags on the command line, without defaults and environment variables. */
   readonly typed: readonly string[];
@@ -77,6 +80,9 @@ export async function runExpose(context: ApiContext, host: string, options: Expo
         ...site,
         redirectPort: redirectPort(node, site),
         listenerOwners: await checkApps(client, current, host),
+        discovered: current.pools.some(({ discover }) => discover)
+          ? (await client.get('GET /v1/discoveries')).items
+          : [],
       };
       const next = exposeSite(current, { ...site, issued: await readIssued(client, current) }, Date.now());
       refuseUnpublished(node, current, next, site.httpPort);

@@ -8,6 +8,7 @@ import {
   type Document,
   isConditional,
   isForHost,
+  leadingRefusals,
   type Listener,
   NO_RESOURCES,
   replaceResources,
@@ -15,15 +16,45 @@ import {
   viewOf,
   withItem,
 } from '@flotilla/shared/apps';
-import { isHidden, mainRouteOf, type SitePlace } from './running-site.ts';
+import { refusal } from './refusal.ts';
+import { isHidden, mainRouteOf, type RunningSite, type SitePlace } from './running-site.ts';
 
 /** Listener settings that affect the requests of a site, but cannot move with it. */
 const LOCAL_SETTINGS = ['dropUnderscoreHeaders', 'maxRequestBodyBytes', 'trustedProxies'] as const;
 
 const ownRoutes = ({ routes }: Listener, host: string): Route[] => routes.filter((route) => isForHost(route, host));
 
+/** Gives the host the `wanted` routes, unless the listener sends it to the pool already. */
+export function serveSite(
+  { listener, host, running }: { readonly listener: Listener; readonly host: string; readonly running: RunningSite },
+  pool: string,
+  wanted: readonly Route[],
+): { listener: Listener; warnings: string[] } {
+  const main = mainRouteOf(listener, host);
+  const isDone = main?.pool === pool && !isHidden(listener, host);
+  // Routes that no request reaches stay behind the main route, because they may be meant for later use.
+  const unreached = ownRoutes(listener, host).filter((route) => route !== main && !running.special.includes(route));
+  const served = isDone ? listener : withRoutes(listener, host, [...wanted, ...unreached], anchorOf(listener, host));
+  if (isHidden(served, host))
+    throw refusal(`a route of listener ${listener.name} hides a name below ${host}`, 'move that name to the front');
+
+  const warnings = [...droppedRules(listener, served, host), ...divertingRoutes(served, host, pool)];
+  const staying = leadingRefusals(viewOf(served, host));
+  if (!isDone && running.special.some((route) => !isForHost(route, host) && !staying.includes(route)))
+    warnings.push(`${host} gets copies of the routes for several hosts that applied to it; make later changes to both`);
+  return { listener: served, warnings };
+}
+
+/** A route of the host that precedes a refusal for all hosts is an exception to it, and must stay in front. */
+function anchorOf(listener: Listener, host: string): Route | undefined {
+  const view = viewOf(listener, host);
+  if (host.startsWith('*') && !isHidden(listener, host)) return view.routes.find((route) => isForHost(route, host));
+  const first = view.routes[leadingRefusals(view).length];
+  return first !== undefined && isForHost(first, host) && (first !== view.main || first.pool) ? first : undefined;
+}
+
 /** `anchor` is a route of the host whose position the new ones take. Without it, they are placed as those of a new site. */
-export function withRoutes(listener: Listener, host: string, routes: readonly Route[], anchor?: Route): Listener {
+function withRoutes(listener: Listener, host: string, routes: readonly Route[], anchor?: Route): Listener {
   // Each route of a wildcard stays in its place, which decides whether it applies to the names below it.
   const inPlace = anchor !== undefined && host.startsWith('*') ? viewOf(listener, host).routes : [anchor];
   const others = listener.routes.filter((route) => inPlace.includes(route) || !isForHost(route, host));
@@ -78,7 +109,7 @@ export function droppedRules(previous: Listener, now: Listener, host: string): s
 }
 
 /** A wildcard stays behind the names below it, so routes for all hosts that precede those also precede the wildcard. */
-export function divertingRoutes(listener: Listener, host: string, pool: string): string[] {
+function divertingRoutes(listener: Listener, host: string, pool: string): string[] {
   const { routes } = viewOf(listener, host);
   return routes.flatMap((route, at) => {
     const isCopied = routes.slice(0, at).some((own) => hidesRoute(own, { match: { ...route.match, host } }));

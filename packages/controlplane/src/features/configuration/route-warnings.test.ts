@@ -99,3 +99,16 @@ it.each<[string, string, (revision: number) => object]>([
   expect(writtenRouteWarnings(log.state, draft, revision)).toEqual([{ path, message }]);
   expect(writtenRouteWarnings(log.state, draft, undone)).toEqual([]);
 });
+
+it('warns of a pool that lists an address which a protected pool has found through DNS', () => {
+  const log = new TestLog(LEVEL_OF.routePlacement);
+  log.join('n1');
+  const { listeners, pools } = documentWith();
+  const found = { name: 'api', discover: { name: 'api.test', port: 80 } };
+  log.run({ type: 'config.replace', document: { listeners, pools: [found, pools[1]] } });
+  const items = [{ address: SHARED.address, priority: 0, weight: 0 }];
+  log.run({ type: 'discovery.put', pool: 'api', source: 'address api.test 80 auto', items, fault: '' });
+  const command = { v: 1, ...put('backend', 'b1', SHARED, { pool: 'blog' }) } as ConfigCommand;
+  const { plan } = planConfigCommand(log.state, command) as PlannedOk;
+  expect(accessWarnings(log.state, plan)).toMatchObject([{ message: expect.stringContaining('blog.test/admin') }]);
+});

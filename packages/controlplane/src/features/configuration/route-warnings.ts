@@ -24,6 +24,7 @@ import type { UndoRow } from '../../state/rows.ts';
 import { backendKey } from '../../state/state.ts';
 import type { ResourcePut } from './state/commands.ts';
 import { planConfigCommand } from './state/config-commands.ts';
+import { backendIds } from './state/found-backends.ts';
 import type { ConfigPlan } from './state/plan-result.ts';
 import { keyOfRoute, routesWithKey } from './state/route-keys.ts';
 import type { StoredRoute } from './state/tables.ts';
@@ -88,7 +89,10 @@ function viewOf(state: ReadonlyState, overlays: readonly Overlay[] = []): Access
       const changed = rowOf('pools', name);
       const pool = changed === undefined ? state.pools.get(name) : changed;
       if (!pool) return [];
-      const backends = pool.backends
+      // The servers behind a DNS name may have another pool that lists their addresses.
+      const current = pool.discover === undefined ? undefined : state.pools.get(name);
+      const found = current === undefined ? [] : backendIds(state, current).slice(current.backends.length);
+      const backends = [...pool.backends, ...found]
         .map((id) => backendKey(name, id))
         .map((key) => rowOf('backends', key) ?? state.backends.get(key)?.config)
         .filter((backend) => backend !== undefined);
