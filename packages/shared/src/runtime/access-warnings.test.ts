@@ -113,6 +113,11 @@ it('warns if only one of the ports 80 and 443 protects a site, unless plain HTTP
     'serves http://shop.test/admin without the basic-auth filter that protects https://shop.test/admin; add that rule here too, or redirect to HTTPS',
     expect.stringMatching(/^serves https:/),
   ]);
+  const open = { pool: 'shop' };
+  expect([...warningsOf(web([open]), secure([locked])), ...warningsOf(web([locked]), secure([open]))]).toEqual([
+    expect.stringMatching(/^serves http:..shop.test.admin/),
+    expect.stringMatching(/^serves https:..shop.test.admin/),
+  ]);
   const challenges = { match: { pathPrefix: '/.well-known/acme-challenge' }, pool: 'shop' };
   expect([
     ...warningsOf(web([challenges]), secure([fallback])),

@@ -2,7 +2,7 @@
  * Finds requests that reach a backend with fewer access rules than the same requests needed before, under whichever host
  * name and port. Every finding has an example that was routed through both configurations.
  */
-import { accessFilters, type AnyConditions, requestSet } from '../route-order/index.ts';
+import { accessFilters, type AnyConditions, coversHost, requestSet } from '../route-order/index.ts';
 import { spliceBetween } from '../splice.ts';
 import {
   type AccessRule,
@@ -97,13 +97,23 @@ export class BackendAnalysis {
         const own = poolsOf(entrance.route);
         const backends = own.flatMap(backendsOf);
         const isShared = (pool: string) => own.includes(pool) || backendsOf(pool).some((one) => backends.includes(one));
-        const opening = this.#openingsOf(entrance, this.#sharingUrls(entrance, other, isShared), []).find(
+        const opening = this.#perHost(entrance, this.#sharingUrls(entrance, other, isShared))
+          .flatMap((part) => this.#openingsOf(part, this.#sharingUrls(part, other, isShared), []))
           // Plain HTTP is often refused on purpose, or left open for the challenges of a CA.
-          ({ open, rule }) => (listener.port === 80 ? !open.request.path.startsWith(ACME_PATH) : !rule.refuses),
-        );
+          .find(({ open, rule }) => (listener.port === 80 ? !open.request.path.startsWith(ACME_PATH) : !rule.refuses));
         if (opening) yield opening;
       }
     }
+  }
+
+  /** Yields the entrance. If it is for many hosts, also yields its part for each host that `others` name and protect. */
+  *#perHost(entrance: Entrance, others: readonly Entrance[]): Generator<Entrance> {
+    yield entrance;
+    const { set, route } = entrance;
+    const named = others.filter((other) => other.set.host !== set.host && coversHost(set.host, other.set.host));
+    const guarded = named.filter((other) => this.#entrances.ruleConditions(other).length > 0);
+    for (const host of new Set(guarded.map((other) => other.set.host)))
+      if (!this.isExhausted) yield { ...entrance, set: requestSet({ ...route.match, host }) };
   }
 
   /** Returns the routes that may deliver new requests, each with the backends that may get them. */

@@ -4,6 +4,7 @@ import type { ErrorDetail } from '../../errors.ts';
 import { isIpv4 } from '../../net/index.ts';
 import { acmeDomains } from '../certificates/acme.ts';
 import type { CertificateConfig, Config } from '../config.ts';
+import { filtersOf } from '../filters/relations.ts';
 import type { ListenerConfig } from '../listeners/listener.ts';
 import { hostOf } from './urls.ts';
 
@@ -49,6 +50,8 @@ export function* unlistedCertificates({ certificates, listeners, pools }: Config
   if (listeners.length === 0) return;
   const used = new Set([
     ...listeners.flatMap(({ tls }) => (tls === null ? [] : [tls.clientCa, ...tls.certificates])),
+    ...listeners.flatMap(filtersOf).flatMap((filter) => (filter.type === 'client-certificate' ? filter.ca : [])),
+    ...certificates.map(({ acme }) => acme?.ca),
     ...pools
       .flatMap(({ upstream, health }) => [upstream.tls, health.tlsOptions])
       .flatMap((tls) => (tls ? [tls.ca, tls.clientCertificate] : [])),

@@ -3,6 +3,7 @@ import { expect, it } from 'vitest';
 import { errorText } from '../../errors.ts';
 import { FIELDS, FILTERS } from '../../remedies/other-names.ts';
 import { rewordMessage } from '../../stored-texts.ts';
+import { CERTIFICATE_ONE } from '../../testing/index.ts';
 import { nodeAt, type SchemaNode, tagsOf } from '../../traversal.ts';
 import { canonicalize, parseYaml } from '../../yaml/index.ts';
 import { ConfigSchema, findMistakes, validateConfig } from '../index.ts';
@@ -148,4 +149,13 @@ it('suggests only fields and filters that exist', () => {
   const at = (path: string): SchemaNode => nodeAt(ConfigSchema as object, path.replaceAll('[]', '[0]'));
   expect(Object.keys(FIELDS).filter((path) => Object.keys(at(path)).length === 0)).toEqual([]);
   expect(tagsOf(at('listeners[].filters[]'))).toEqual(expect.arrayContaining(Object.keys(FILTERS)));
+});
+
+it('does not ask to present a CA with a key that only a filter uses', () => {
+  const yaml = secure(
+    'pool: a, filters: [{ type: client-certificate, ca: d }]',
+    'a.test',
+    JSON.stringify({ name: 'd', ...CERTIFICATE_ONE }),
+  );
+  expect(messagesOf(yaml)).toEqual([]);
 });
