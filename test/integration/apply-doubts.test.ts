@@ -1,6 +1,6 @@
 /** Tests that `apply` honors its options, and fails instead of guessing what a whole-cluster file means. */
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, renameSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
 import { Cluster, WEB_PORT } from '../harness/cluster.ts';
@@ -10,6 +10,7 @@ let cluster: Cluster;
 let file: string;
 let comment: string;
 let revision: number;
+let gitClockSeconds = 1_700_000_000;
 
 async function call(method: string, path: string, body?: object) {
   const response = await cluster.node('n1').call(method, path, { body });
@@ -20,7 +21,8 @@ const run = (...args: string[]) => flotilla(args, { env: { FLOTILLA_SERVER: clus
 const gitIn = (cwd: string, ...args: string[]) =>
   execFileSync('git', ['-c', 'user.name=Test', '-c', 'user.email=test@example.com', ...args], {
     cwd,
-    env: { PATH: process.env['PATH'] },
+    // Commits are a second apart, however fast the test runs.
+    env: { PATH: process.env['PATH'], GIT_COMMITTER_DATE: `${++gitClockSeconds} +0000` },
     stdio: 'pipe',
   });
 const newFile = () => join(mkdtempSync(join(cluster.directory, 'files-')), 'cluster.yaml');
@@ -112,6 +114,28 @@ it('lets neither an old pipeline nor a second repository in a shallow clone dele
   await expectApply(['--merge', file], 'abcd');
 });
 
+it('applies a push of several commits from a shallow clone, but not a skipped one of them afterwards', async () => {
+  commit('ab');
+  await expectApply([shallowClone()], 'ab');
+  commit('abc');
+  commit('abcd');
+  const skipped = shallowClone();
+  commit('ade');
+  await expectApply([shallowClone()], 'ade');
+  await expectApply(['--merge', skipped], 'ade', /--unshallow/);
+});
+
+it('asks the repository of the working directory whether a piped commit is outdated', async () => {
+  commit('ab');
+  const old = { id: String(gitIn(dirname(file), 'rev-parse', 'HEAD')).trim(), input: readFileSync(file, 'utf8') };
+  commit('abc');
+  await expectApply([file], 'abc');
+  const env = { FLOTILLA_SERVER: cluster.node('n1').api };
+  const options = { env, input: old.input, within: ['sh', '-c', 'cd "$0" && exec "$@"', dirname(file)] };
+  const { code, stderr } = await flotilla(['apply', '--yes', '--merge', '--commit', old.id, '-'], options);
+  expect([code, await pools()], stderr).toEqual([1, 'abc']);
+});
+
 it('does not revive a deleted pool if the file is renamed', async () => {
   commit('ab');
   await expectApply([file], 'ab');
@@ -175,6 +199,26 @@ it('reverts a secret of a file without a revision only with --overwrite, and rec
   const { diff } = await call('PUT', '/v1/config?dryRun=true', documentOf('a', withUsers('alice')));
   expect(diff.changes).toMatchObject([{ path: 'pools.a.backends.b1.state' }]);
   expect((await call('GET', '/v1/applied-commit')).commit.id).toBe('abcdef0');
+});
+
+it('refuses to keep a secret that a file without a revision has adopted and then reverts', async () => {
+  comment = '';
+  await call('PUT', '/v1/config', documentOf('a', withUsers('alice')));
+  await call('PUT', '/v1/secrets/users', { value: 'alice, guest' });
+  write('a', withUsers('alice'));
+  expect(await expectApply([file], 'a')).toContain('Keeping');
+  write('a', withUsers('alice, guest'));
+  await expectApply([file], 'a');
+  const previewed = await call(
+    'PUT',
+    '/v1/config?dryRun=true&keep=certificates',
+    documentOf('a', withUsers('alice, guest')),
+  );
+  expect(previewed.adopted, 'a repeated command stores no further input').toEqual([]);
+  write('a', withUsers('alice'));
+  await expectApply([file], 'a', /secrets\.users: another file[^]*--overwrite/);
+  await expectApply(['--overwrite', file], 'a');
+  expect((await call('PUT', '/v1/config?dryRun=true', documentOf('a', withUsers('alice')))).changed).toBe(false);
 });
 
 it('leaves an app alone without --merge, also once the file drops it, and deletes it only with --exact', async () => {

@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import type { Config } from '@flotilla/shared';
 import { freshSeed, rounds } from '@flotilla/shared/testing';
 import { decide, type Doubt, type Situation } from './apply-rule.ts';
-import { type Ancestry, type FileFacts, lineageOf, relationOf, type Version } from './lineage.ts';
+import { type Ancestry, type FileFacts, lineageOf, relationOf, shallowAncestry, type Version } from './lineage.ts';
 import { normalize } from './normalize.ts';
 import { possibleBases } from './possible-bases.ts';
 
@@ -126,6 +126,19 @@ it.each<[string, Partial<Version['file']>, Partial<FileFacts>, string]>([
     ),
   );
   expect(relations.join(' ')).toBe(expected);
+});
+
+it.each<[string, Version['file']['branch'], number, Ancestry]>([
+  ['an older commit of the branch', { id: 'main', committedAt: 4 }, 9, 'yes'],
+  ['a commit of the same second', { id: 'main', committedAt: 5 }, 9, 'unknown'],
+  ['a newer commit of the branch', { id: 'main', committedAt: 6 }, 9, 'unknown'],
+  ['an older commit of another branch', { id: 'other', committedAt: 4 }, 4, 'unknown'],
+  ['a commit without a branch that was applied earlier', undefined, 4, 'declared'],
+  ['a commit without a branch that was applied later', undefined, 6, 'unknown'],
+])('relates %s to a shallow clone that lacks it', (_title, branch, appliedAt, expected) => {
+  const file = { saved: originOf(1), commit: 'applied', ...(branch && { branch }) };
+  const versions = [{ file, result: originOf(appliedAt), isEqual: true }];
+  expect(shallowAncestry(['head'], { id: 'main', committedAt: 5 }, versions)('applied')).toBe(expected);
 });
 
 interface Commit {

@@ -8,6 +8,7 @@ import { HISTORY_MAX_COUNT } from '../limits.ts';
 import { remark } from '../output/index.ts';
 import type { ConfigSource } from './config-source.ts';
 import {
+  branchOf,
   hasFullHistory,
   hasRevisionCommits,
   headOf,
@@ -17,7 +18,16 @@ import {
   pathInRepository,
   visibleCommits,
 } from './git-history.ts';
-import { type Ancestry, type FileFacts, type Lineage, lineageOf, relationOf, type Version } from './lineage.ts';
+import {
+  type Ancestry,
+  type Branch,
+  type FileFacts,
+  type Lineage,
+  lineageOf,
+  relationOf,
+  shallowAncestry,
+  type Version,
+} from './lineage.ts';
 import { isSameOrigin, type Origin, originOf, renewOrigin } from './revision-line.ts';
 import { fileOfStandardInput } from './standard-input.ts';
 
@@ -45,8 +55,12 @@ export async function readFileBase(client: ApiClient, source: ConfigSource, give
   const gitPath = head !== null && given === undefined ? pathInRepository(path) : null;
   const commit = given ?? (head !== null && isCommitted(path, text) ? head : null);
   const localPath = path === '-' ? null : hash('sha256', `${hostname()}:${resolve(path)}`);
-  const { isSupported = false, inputs = [] } =
-    (await client.get('GET /v1/config/inputs').catch(nullIfUnsupported)) ?? {};
+  const branch = gitPath === null ? null : branchOf(path);
+  const {
+    isSupported = false,
+    storesBranches = false,
+    inputs = [],
+  } = (await client.get('GET /v1/config/inputs').catch(nullIfUnsupported)) ?? {};
   const last = (await client.get('GET /v1/applied-commit').catch(nullIfUnsupported))?.commit ?? null;
   const recorded = last && versionOf(last);
   const isByOlderVersion = recorded !== null && !inputs.some(({ file }) => file.commit === recorded.file.commit);
@@ -55,12 +69,17 @@ export async function readFileBase(client: ApiClient, source: ConfigSource, give
     head === null
       ? null
       : {
-          ancestry: ancestryOf(path, given, versions),
+          ancestry: ancestryOf(path, { given, branch }, versions),
           mayHaveHad: (other: string) => gitPath === null || other === gitPath || !isInHead(path, other),
         };
   const facts = { saved, commit, localPath, git };
   const location = commit === null ? localPath : gitPath;
-  const identity = { saved, ...(commit !== null && { commit }), ...(location !== null && { path: location }) };
+  const identity = {
+    saved,
+    ...(commit !== null && { commit }),
+    ...(location !== null && { path: location }),
+    ...(commit !== null && branch !== null && storesBranches && { branch }),
+  };
   const isOwn = recorded !== null && isSameOrigin(recorded.file.saved, saved) && relationOf(recorded, facts) === 'own';
   return {
     ...lineageOf(versions, facts),
@@ -78,20 +97,18 @@ const versionOf = ({ id, path, saved, base, equalsBase }: AppliedCommit): Versio
   isEqual: equalsBase,
 });
 
+/** `branch` is null if the user has named the commit, because it need not be the one that is checked out. */
 function ancestryOf(
   path: string,
-  given: string | undefined,
+  { given, branch }: { readonly given: string | undefined; readonly branch: Branch | null },
   versions: readonly Version[],
 ): (commit: string) => Ancestry {
   const head = given ?? 'HEAD';
-  if (hasFullHistory(path) && isAncestor(path, head, head))
-    return (commit) => (isAncestor(path, commit, head) ? 'yes' : 'no');
-  if (given !== undefined) return () => 'declared';
-  const visible = visibleCommits(path);
-  const isVisible = (commit: string): boolean => visible.some((id) => id.startsWith(commit));
-  // If the clone reaches back to an applied commit, it also shows all that came after that one.
-  const isDeepEnough = versions.some(({ file }) => file.commit !== undefined && isVisible(file.commit));
-  return (commit) => (isVisible(commit) ? 'yes' : isDeepEnough ? 'no' : 'unknown');
+  // The commit of a pipe is often in the repository of the working directory.
+  const file = path === '-' ? '.' : path;
+  if (hasFullHistory(file) && isAncestor(file, head, head))
+    return (commit) => (isAncestor(file, commit, head) ? 'yes' : 'no');
+  return branch === null ? () => 'declared' : shallowAncestry(visibleCommits(file), branch, versions);
 }
 
 /** Returns the revision with its time, or null if it has left the history. */

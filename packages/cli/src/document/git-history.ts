@@ -1,5 +1,6 @@
 /** Queries Git about a file. Without Git, or outside a repository, a file has no commits. */
 import { spawnSync } from 'node:child_process';
+import { hash } from 'node:crypto';
 import { basename, dirname } from 'node:path';
 
 /** More than one, because saving the file again also changes its revision comment. */
@@ -47,6 +48,14 @@ export const isAncestor = (file: string, older: string, newer: string): boolean 
 export function visibleCommits(file: string): string[] {
   const log = git(file, 'log', '--pretty=raw', '--no-color', 'HEAD', '--') ?? '';
   return [...log.matchAll(/^(?:commit|parent) (\w+)/gm)].map(([, id = '']) => id);
+}
+
+/** Identifies the checked-out branch across clones. CI systems put a new token into the URL for each job, so that is left out. */
+export function branchOf(file: string): { id: string; committedAt: number } {
+  const url = git(file, 'config', 'remote.origin.url')?.replace(/\/\/[^/]*@/, '//');
+  const name = git(file, 'symbolic-ref', '--quiet', 'HEAD');
+  const seconds = Number(git(file, 'log', '--max-count=1', '--no-show-signature', '--format=%ct'));
+  return { id: hash('sha256', JSON.stringify([url, name])), committedAt: seconds * 1_000 };
 }
 
 /** Whether HEAD has something at `path`, which is relative to the root of the repository. */

@@ -10,8 +10,38 @@ export interface Version extends Pick<AppliedInput, 'file' | 'result' | 'isEqual
   readonly id?: number;
 }
 
-/** Whether a commit precedes the file's. With `declared`, Git cannot tell, but `--commit` claims a single line of commits. */
+/** Whether a commit precedes the file's. With `declared`, Git cannot tell, and a single line of commits is assumed. */
 export type Ancestry = 'yes' | 'no' | 'unknown' | 'declared';
+
+export type Branch = NonNullable<Version['file']['branch']>;
+
+/**
+ * For a shallow clone, which has only the `visible` commits. The first row that applies decides.
+ *
+ * | the applied commit                                                   | ancestry   |
+ * |----------------------------------------------------------------------|------------|
+ * | is visible                                                           | `yes`      |
+ * | is not, although the clone reaches back to another applied one       | `no`       |
+ * | is an older one of the same branch of the same repository            | `yes`      |
+ * | was applied before this one was made, and its branch was not stored  | `declared` |
+ * | any other                                                            | `unknown`  |
+ */
+export function shallowAncestry(
+  visible: readonly string[],
+  { id, committedAt }: Branch,
+  versions: readonly Version[],
+): (commit: string) => Ancestry {
+  const isVisible = (commit: string): boolean => visible.some((other) => other.startsWith(commit));
+  const isDeepEnough = versions.some(({ file }) => file.commit !== undefined && isVisible(file.commit));
+  return (commit) => {
+    if (isVisible(commit)) return 'yes';
+    const version = versions.find(({ file }) => file.commit === commit);
+    if (isDeepEnough || version === undefined) return 'no';
+    const { branch } = version.file;
+    if (branch === undefined) return version.result.at < committedAt ? 'declared' : 'unknown';
+    return branch.id === id && branch.committedAt < committedAt ? 'yes' : 'unknown';
+  };
+}
 
 export interface FileFacts {
   /** The revision in the file's comment. */

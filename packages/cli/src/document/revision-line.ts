@@ -12,6 +12,9 @@ export interface Origin {
   readonly at: number;
 }
 
+/** No saved file has revision 0, so none is mistaken for a later version of a file without a comment. */
+export const NO_ORIGIN: Origin = { revision: 0, at: 0 };
+
 export const isSameOrigin = (a: Origin, b: Origin): boolean => a.revision === b.revision && a.at === b.at;
 
 const LINE = /^# revision (\d{1,16}) of (\d{4}-\d\d-\d\dT[\d:.]+Z)[^\r\n]*/m;

@@ -110,6 +110,9 @@ export const DryRunSchema = object({
   doubtful: optional(
     strings('Those of `kept` that another document has set, so this one may be meant to revert them.'),
   ),
+  adopted: optional(
+    strings('Secrets for which this is the first document to have the value that an operator has set.'),
+  ),
   conflicts: optional(strings('Secrets that both the document and another user have changed since `base` or `input`.')),
 });
 
@@ -185,6 +188,12 @@ const AppliedInputSchema = object({
     saved: object(originFields, 'The revision in the first line of the file.'),
     commit: optional(string('The Git commit, if the file was committed.')),
     path: optional(string('With `commit`, the path in the repository. Otherwise a hash of the host name and path.')),
+    branch: optional(
+      object({
+        id: string('A hash of the URL of the repository and the name of the branch.'),
+        committedAt: integer('The time of `commit`, in milliseconds since the Unix epoch.'),
+      }),
+    ),
   }),
   result: object(originFields, 'The revision after the file was applied.'),
   isEqual: boolean('False if that revision has values that the file does not have.'),
@@ -192,6 +201,7 @@ const AppliedInputSchema = object({
 });
 export const AppliedInputsSchema = object({
   isSupported: boolean('False below feature level 8.'),
+  storesBranches: optional(boolean('Whether a file may have `branch`, which needs feature level 9.')),
   inputs: array(AppliedInputSchema),
   config: optional(
     Type.Unknown({ description: 'With `id`: the document without secrets, and with digests for certificates.' }),

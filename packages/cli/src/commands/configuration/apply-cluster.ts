@@ -10,6 +10,7 @@ import { apiContext, confirm } from '../../command-base/index.ts';
 import {
   type ConfigFiles,
   type ConfigSource,
+  NO_ORIGIN,
   originAt,
   originOf,
   recordCommit,
@@ -19,7 +20,16 @@ import {
 import { type GuardOptions, guardQuery, isRejected, showWritten, whenWritten } from '../../guards/index.ts';
 import { FLOTILLA } from '../../invocation.ts';
 import { colors, remark, renderValue, show, showDone } from '../../output/index.ts';
-import { dryRun, type DryRunResult, keepQuery, prepare, preview, type Proposal, write } from './apply-proposal.ts';
+import {
+  dryRun,
+  type DryRunResult,
+  identityOf,
+  keepQuery,
+  prepare,
+  preview,
+  type Proposal,
+  write,
+} from './apply-proposal.ts';
 import { type Refusal, refusalError, refusalText } from './apply-refusals.ts';
 
 export interface ApplyOptions extends GuardOptions {
@@ -70,21 +80,19 @@ export async function applyClusterFile(files: ConfigFiles, options: ApplyOptions
     print(others === undefined ? changes : `Changes in this file:\n${changes}`);
   if (options.dryRun === true) return showDone(format, changes === '' ? 'no changes' : 'nothing was changed', body);
   if (refusal !== null) throw refusalError(refusal);
-  const revision = String(body.revision);
   const advance = (result: number, guard?: 'undecided') =>
     advanceBase(client, proposal, { revision: result, isEqual, guard }, options.commit);
   if (changes === '') {
-    const { identity, isOutdated } = proposal.fileBase ?? {};
     // An old pipeline that runs again must not become the base of later commits.
-    if (identity && isOutdated !== true)
-      await write(client, proposal, joinQueries({ wait: 'commit' }, query), revision);
+    if (identityOf(proposal, body) !== null && proposal.fileBase?.isOutdated !== true)
+      await write(client, proposal, joinQueries({ wait: 'commit' }, query), body);
     const joined = await showWritten(context, 'no changes', body, { ...options, isWhole: isEqual });
     if (isRejected(joined)) return;
     return advance(body.revision, joined?.endedAt === null ? 'undecided' : undefined);
   }
   if (options.yes !== true && !(await confirm(questionOf(proposal, conflicts))))
     throw new CliError(EXIT.failure, 'nothing was changed');
-  const writing = write(client, proposal, joinQueries({ wait: options.wait }, guarding, query), revision);
+  const writing = write(client, proposal, joinQueries({ wait: options.wait }, guarding, query), body);
   const written = await source.withLocations(whenWritten(client, writing, body.revision), merge);
   const guard = await showWritten(context, `revision ${written.revision}`, { ...written, diff: body.diff }, options);
   // The file keeps its revision comment, so that its corrected version does not conflict with the undo.
@@ -217,8 +225,7 @@ async function advanceBase(
 ): Promise<void> {
   if (fileBase === null && commit === undefined) return;
   const equal = isEqual ? await originAt(client, revision) : null;
-  // No saved file has revision 0, so none is mistaken for a later version of a file without a comment.
-  const record = fileBase ?? { saved: { revision: 0, at: 0 }, commit: commit ?? null, gitPath: null, applied: null };
+  const record = fileBase ?? { saved: NO_ORIGIN, commit: commit ?? null, gitPath: null, applied: null };
   const isRecorded = await recordCommit(client, record, equal).catch((error: unknown) => {
     // The change is already applied, so this must not fail the command.
     remark(`cannot record the commit, so repeat this command before you apply the next one: ${errorText(error)}`);

@@ -9,6 +9,7 @@ import {
   loadConcurrentChanges,
   loadConfigSource,
   type Merge,
+  NO_ORIGIN,
   readFileBase,
 } from '../../document/index.ts';
 import { colors, remark } from '../../output/index.ts';
@@ -84,14 +85,22 @@ export function keepQuery({ decision, others, base, hasApps }: Proposal): string
 const inputQuery = ({ input }: Proposal): string => (input === undefined ? '' : `input=${input}`);
 
 /**
+ * Returns how the cluster is to store the file, or null if it is not stored. A file without a revision is stored only if it
+ * adopts a secret that an operator has set. Otherwise, its revert would look like a file from before that change.
+ */
+export const identityOf = ({ fileBase }: Proposal, { adopted = [] }: DryRunResponse): FileBase['identity'] =>
+  fileBase?.identity ?? (adopted.length > 0 ? { saved: NO_ORIGIN } : null);
+
+/**
  * Replaces the configuration, and stores the file as its next base. If-Match ensures that exactly the previewed changes
  * are applied, or none. A change that others made between the comparison and the preview also fails it.
  */
-export async function write(client: ApiClient, proposal: Proposal, query: string, previewed: string) {
-  const { fileBase, own, merge, yaml, revision } = proposal;
-  const options = { query: joinQueries(query, inputQuery(proposal)), ifMatch: revision?.toString() ?? previewed };
-  if (!fileBase?.identity) return client.call('PUT /v1/config', { ...options, yaml });
-  const body = { file: fileBase.identity, document: own, merged: merge?.merged };
+export async function write(client: ApiClient, proposal: Proposal, query: string, previewed: DryRunResponse) {
+  const { own, merge, yaml, revision } = proposal;
+  const options = { query: joinQueries(query, inputQuery(proposal)), ifMatch: String(revision ?? previewed.revision) };
+  const file = identityOf(proposal, previewed);
+  if (file === null) return client.call('PUT /v1/config', { ...options, yaml });
+  const body = { file, document: own, merged: merge?.merged };
   const response = await client.call('POST /v1/config/inputs', { ...options, body });
   // The preview has shown the warnings about the document.
   for (const { path, message } of response.body.warnings ?? [])

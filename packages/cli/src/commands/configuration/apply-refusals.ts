@@ -16,11 +16,15 @@ export interface Refusal {
 
 const OVERWRITE = 'To replace the configuration with the file, add --overwrite.';
 const SAVE = `save the configuration with ${FLOTILLA} get config, and repeat your edits in that file`;
+const COMMIT = '--commit "$(git rev-parse HEAD)"';
 const UNCLEAR = 'either an edit in the file or a change of others';
 
 function textsOf({ reason, path, since }: Refusal): [message: string, hint: string, detail?: string] {
   const name = path === '-' ? 'the input' : path;
-  const committed = path === '-' ? 'If the file is kept in Git, always add --commit "$(git rev-parse HEAD)". ' : '';
+  const committed =
+    path === '-'
+      ? `If the file is kept in Git, always add ${COMMIT}, and --overwrite once if this error remains. `
+      : '';
   switch (reason) {
     case 'no-base':
       return [

@@ -60,8 +60,8 @@ A file with the key \`app\` changes only that app. If that would undo the edits 
 --overwrite. A directory applies all its apps at once, and deletes none. Any other file is a cluster file.
 A cluster file saved with \`get config\` records its revision. If the configuration has changed since then, apply shows both
 sets of changes and offers to merge them. With --yes it fails instead, unless you add --merge or --overwrite.
-The file's own earlier versions do not count as such changes. If apply cannot tell them apart, as in a shallow clone that
-has skipped commits, it fails. So does --merge for a cluster file without a revision, and on a conflict with --yes.
+The file's own earlier versions do not count as such changes. If apply cannot tell them apart, as in a shallow clone of
+another branch, it fails. So does --merge for a cluster file without a revision, and on a conflict with --yes.
 An unedited backup outside Git restores its revision, unless you add --merge.
 The first line of a committed file is updated only in a shallow clone, or if you commit that line separately.
 Renewed certificates, rotated secrets and backend states keep their current values, unless you edit them in the file or

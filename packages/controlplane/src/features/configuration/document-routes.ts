@@ -119,6 +119,8 @@ export function configRoutes(app: FastifyInstance, context: DocumentContext): vo
     },
     async (request, reply) => {
       await needLevel(context.host(), LEVEL_OF.storedInputs, 'stored inputs');
+      if ((request.body as Replacement).file?.branch !== undefined)
+        await needLevel(context.host(), LEVEL_OF.inputBranches, 'the branches of inputs');
       return replace(context, request, reply, request.body as Replacement);
     },
   );

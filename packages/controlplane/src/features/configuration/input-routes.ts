@@ -35,6 +35,7 @@ export function inputRoutes(app: FastifyInstance, context: ApiContext): void {
       const rows = [...state.inputs.entries()].reverse();
       return {
         isSupported: clusterLevel(state) >= LEVEL_OF.storedInputs,
+        storesBranches: clusterLevel(state) >= LEVEL_OF.inputBranches,
         inputs: rows.map(([, { id, file, result, isEqual, isUndone }]) => ({ id, file, result, isEqual, isUndone })),
         ...(wanted !== undefined && { config: unpackInput(storedInput(state, wanted)) }),
       };

@@ -2,10 +2,10 @@
  * Determines which certificates, secrets and backend states the author of a document meant to change. See
  * `state/keep-current.ts`.
  */
-import type { AppliedInput, Config, SecretConfig } from '@flotilla/shared';
+import { type AppliedInput, type Config, LEVEL_OF, type SecretConfig } from '@flotilla/shared';
 import { certificateDigest, certificateFacts } from '@flotilla/shared/runtime';
 import type { Keyring } from '../../secrets/keyring.ts';
-import { backendKey, type ReadonlyState } from '../../state-machine/index.ts';
+import { backendKey, clusterLevel, type ReadonlyState } from '../../state-machine/index.ts';
 import type { HistoryRow, UndoRow } from '../../state/rows.ts';
 import { unpackInput } from './packed-input.ts';
 import type { Kept } from './state/commands.ts';
@@ -62,7 +62,7 @@ export function intentOf(state: ReadonlyState, base: number | undefined, keyring
 
 /**
  * Narrows an intent, so that it keeps only what is certainly stale: a value that operators have replaced since a whole
- * document last changed it. A document with any other value may be an older file, but may also revert that change.
+ * document last changed or adopted it. A document with any other value may be an older file, but may also revert that change.
  */
 export function withoutDoubt(state: ReadonlyState, intent: Intent, keyring: Keyring): Intent {
   const history = readHistory(state);
@@ -77,10 +77,32 @@ export function withoutDoubt(state: ReadonlyState, intent: Intent, keyring: Keyr
         isDoubtful(certificatePast(state, history, given.name), given.certPem)),
     changesState: (pool, id, wanted) =>
       intent.changesState(pool, id, wanted) || isDoubtful(statePast(state, history, backendKey(pool, id)), wanted),
-    changesSecret: (given) =>
-      intent.changesSecret(given) ||
-      isDoubtful(secretPast(state, history, given.name, keyring), textOf(given, keyring)),
+    changesSecret(given) {
+      if (intent.changesSecret(given)) return true;
+      const past = secretPast(state, history, given.name, keyring);
+      return isDoubtful(past, textOf(given, keyring)) || isAdopted(state, given.name, past, keyring);
+    },
   };
+}
+
+/** Whether a stored input has had the secret's current value. Adopting a value changes nothing, so the history lacks it. */
+function isAdopted(state: ReadonlyState, name: string, { changes: [last] }: Past, keyring: Keyring): boolean {
+  const current = textOf(state.secrets.get(name), keyring);
+  const hasValue = (secret: SecretConfig): boolean => secret.name === name && textOf(secret, keyring) === current;
+  return [...state.inputs.entries()].some(
+    ([, { result, isUndone, secrets }]) =>
+      !isUndone && result.revision >= (last?.revision ?? 0) && secrets.some(hasValue),
+  );
+}
+
+/** Whether a document with this secret must be stored as an input, so that a later revert of the value is noticed. */
+function adopts(state: ReadonlyState, given: SecretConfig, keyring: Keyring): boolean {
+  const wanted = textOf(given, keyring);
+  if (clusterLevel(state) < LEVEL_OF.storedInputs || wanted === null) return false;
+  if (wanted !== textOf(state.secrets.get(given.name), keyring)) return false;
+  const past = secretPast(state, readHistory(state), given.name, keyring);
+  const [last] = past.changes;
+  return last !== undefined && last.action !== 'config.replace' && !isAdopted(state, given.name, past, keyring);
 }
 
 /** Returns the paths of the values about which a dry run with `keep` cannot decide alone. */
@@ -89,16 +111,18 @@ export function disputedValues(
   document: unknown,
   { keep, intent }: { readonly keep: readonly Kept[]; readonly intent: FileIntent },
   keyring: Keyring,
-): { doubtful: string[]; conflicts: string[] } {
+): { doubtful: string[]; conflicts: string[]; adopted: string[] } {
   const conflicts: string[] = [];
+  const adopted: string[] = [];
   const changesSecret = (given: SecretConfig): boolean => {
     if (intent.contestsSecret(given)) conflicts.push(`secrets.${given.name}`);
+    if (adopts(state, given, keyring)) adopted.push(`secrets.${given.name}`);
     return intent.changesSecret(given);
   };
   const { kept } = keepCurrent(state, document, { keep, intent: { ...intent, changesSecret } });
-  if (kept.length === 0) return { doubtful: [], conflicts };
+  if (kept.length === 0) return { doubtful: [], conflicts, adopted };
   const stale = new Set(keepCurrent(state, document, { keep, intent: withoutDoubt(state, intent, keyring) }).kept);
-  return { doubtful: kept.filter((path) => !stale.has(path)), conflicts };
+  return { doubtful: kept.filter((path) => !stale.has(path)), conflicts, adopted };
 }
 
 /** Ciphertexts cannot be compared, because they differ after a rotation of the encryption key. */
@@ -130,7 +154,7 @@ type History = readonly HistoryRow[];
 
 interface Past {
   /** The changes that no guard has undone, newest first. */
-  readonly changes: { readonly action: string; readonly before: Value }[];
+  readonly changes: { readonly revision: number; readonly action: string; readonly before: Value }[];
   /** The values that guards have undone since the newest of them. Nobody has replaced these, so they are not stale. */
   readonly undone: Value[];
 }
@@ -139,12 +163,12 @@ function pastOf(history: History, current: Value, valueIn: (undo: UndoRow) => Va
   const past: Past = { changes: [], undone: [] };
   let after = current;
   let restored: Value;
-  for (const { action, undo } of history) {
+  for (const { revision, action, undo } of history) {
     const before = valueIn(undo);
     if (before === undefined || before === after) continue;
     if (action === 'guard.undo' && restored === undefined) restored = after;
     // One undo can revert several changes, back to the one that replaced the restored value.
-    if (restored === undefined) past.changes.push({ action, before });
+    if (restored === undefined) past.changes.push({ revision, action, before });
     else if (before === restored) restored = undefined;
     else if (past.changes.length === 0) past.undone.push(before);
     after = before;

@@ -2,8 +2,8 @@
  * Stores the files that `apply` has submitted, in the same log entry as their change. Each is the base of its file's
  * next merge. They are separate from the history, so that no other kind of change displaces them.
  */
-import { type AppliedInput, isSame } from '@flotilla/shared';
-import { closed } from '@flotilla/shared/schema';
+import { type AppliedInput, isSame, LEVEL_OF } from '@flotilla/shared';
+import { closed, since } from '@flotilla/shared/schema';
 import Type from 'typebox';
 import { countField } from '../../../state/command-schema.ts';
 import type { Context } from '../../../state/context.ts';
@@ -17,6 +17,10 @@ export const InputFileSchema = closed({
   saved: closed({ revision: countField, at: countField }),
   commit: Type.Optional(Type.String({ pattern: '^[0-9a-f]{7,64}$' })),
   path: Type.Optional(Type.String({ maxLength: 4_096 })),
+  branch: since(
+    LEVEL_OF.inputBranches,
+    Type.Optional(closed({ id: Type.String({ maxLength: 64 }), committedAt: countField })),
+  ),
 });
 
 export const InputSchema = closed({
