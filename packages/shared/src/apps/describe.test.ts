@@ -84,3 +84,9 @@ it.each([
   const described = describeSite(cluster(...listeners), match.host);
   expect(described).toEqual({ ok: false, reason: expect.stringContaining(reason) });
 });
+
+it('copies the refusals of a wildcard site, because the app goes ahead of them', () => {
+  const refusal = { match: { host: '*.test', pathPrefix: '/.git' }, respond: { status: 403 } };
+  const { app } = takeOver(cluster(web(refusal, { match: { host: '*.test' }, pool: 'shop' })));
+  expect(app.routes).toMatchObject([{ match: { pathPrefix: '/.git' }, respond: { status: 403 } }, { pool: 'shop' }]);
+});

@@ -21,10 +21,19 @@ export function viewOf(listener: Listener, host: string): SiteView {
   return { listener, host, routes: mainAt === -1 ? matching : matching.slice(0, mainAt + 1), main: matching[mainAt] };
 }
 
-/** Returns the refusals for many hosts that precede all other routes of the view. They also precede a new site. */
-export function leadingRefusals({ routes, host }: SiteView): Route[] {
+/**
+ * Returns the refusals for many hosts that precede all other routes of the view, and that stay ahead of the host's own.
+ * `replaceRoutes` puts a new host ahead of the refusals of a wildcard that is a site itself, so those count only if a
+ * route of the host follows them already.
+ */
+export function leadingRefusals({ listener, routes, host }: SiteView): Route[] {
   const end = routes.findIndex((route) => isForHost(route, host) || !isConditional(route) || !refusesAll(route));
-  return routes.slice(0, end === -1 ? routes.length : end);
+  const [refusals, next] = end === -1 ? [[...routes]] : [routes.slice(0, end), routes[end]];
+  if (next !== undefined && isForHost(next, host)) return refusals;
+  const isSite = (wildcard: string): boolean =>
+    wildcard !== '*' && listener.routes.some((route) => isForHost(route, wildcard) && !isConditional(route));
+  const siteAt = refusals.findIndex((route) => isSite(hostOf(route)));
+  return siteAt === -1 ? refusals : refusals.slice(0, siteAt);
 }
 
 /** Returns a route without its host. The copy of a route for many hosts also loses its name, which is its key. */
