@@ -1,18 +1,25 @@
 /**
  * Compares the change of one app among thousands with the change of one route or pool in the same cluster.
  *
- *   ./scripts/with-node node bench/apps.ts [--apps 5000] [--rounds 21]
+ *   ./scripts/with-node node bench/apps.ts [--apps 5000] [--rounds 21] [--certificates] [--protected]
  *
  * It runs the control thread of one node in this process, with a real log and API, but without proxy threads. Every app
- * has a pool, a route on the HTTPS listener and a redirect.
+ * has a pool, a route on the HTTPS listener and a redirect. The two flags give each a certificate of its own, and an
+ * access rule.
  */
 import { parseArgs } from 'node:util';
 import { TestCluster } from '@flotilla/controlplane/testing';
+import { TestAuthority } from '@flotilla/dataplane/testing';
 import { CERTIFICATE_ONE, freePorts } from '@flotilla/shared/testing';
 import { median } from './harness/testbed.ts';
 
 const { values } = parseArgs({
-  options: { apps: { type: 'string', default: '5000' }, rounds: { type: 'string', default: '21' } },
+  options: {
+    apps: { type: 'string', default: '5000' },
+    rounds: { type: 'string', default: '21' },
+    certificates: { type: 'boolean' },
+    protected: { type: 'boolean' },
+  },
 });
 const cluster = new TestCluster();
 const [node] = await cluster.start(1);
@@ -26,9 +33,19 @@ async function timeMs(request: string, body?: object): Promise<number> {
   return performance.now() - startedMs;
 }
 
+const namesOf = (prefix: string, count: string): string[] =>
+  Array.from({ length: Number(count) }, (_, at) => `${prefix}${at}`);
+const names = namesOf('s', values.apps);
+const authority = await TestAuthority.create();
+const certificates = new Map<string, object>();
+for (const name of values.certificates ? [...names, ...namesOf('new', values.rounds)] : [])
+  certificates.set(name, { name, ...(await authority.issue(name, [`${name}.test`])) });
+
 const appOf = (name: string, fields: object = {}) => ({
   ...{ app: name, hosts: [`${name}.test`], backends: ['127.0.0.1:9'], health: { protocol: 'none' } },
-  ...{ certificate: 'shared', httpPort, httpsPort, ...fields },
+  ...(values.certificates ? { certificates: [certificates.get(name)] } : { certificate: 'shared' }),
+  ...(values.protected && { filters: [{ type: 'deny', when: { pathPrefix: '/admin' } }] }),
+  ...{ httpPort, httpsPort, ...fields },
 });
 const withRoute = (round: number) => ({ routes: [{ rewrite: { host: `h${round}` } }] });
 const ROUTE = 'listeners/https/routes/s50';
@@ -64,7 +81,7 @@ const print = (name: string, cells: readonly (number | string)[]): void =>
 try {
   await node?.whenReady();
   await timeMs('PUT certificates/shared', CERTIFICATE_ONE);
-  const apps = Array.from({ length: Number(values.apps) }, (_, at) => appOf(`s${at}`));
+  const apps = names.map((name) => appOf(name));
   print('in ms', ['first', 'again']);
   print(`apply ${apps.length} apps`, [await timeMs('POST apps', { apps }), await timeMs('POST apps', { apps })]);
   print('list them', [await timeMs('GET apps'), await timeMs('GET apps')]);

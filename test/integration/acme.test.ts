@@ -28,7 +28,7 @@ const entry = (name: string, settings: object = {}) => ({
 beforeAll(async () => {
   await pebble.start({ customer: EAB_KEY });
   const routes = [{ redirect: { host: 'www.acme.test' } }];
-  const names = ['first', 'alpn', 'rekeyed', 'moved', ...STEPS.map((_, at) => `step-${at}`)];
+  const names = ['first', 'alpn', 'rekeyed', 'moved', 'app', ...STEPS.map((_, at) => `step-${at}`)];
   cluster = await Cluster.start({
     backends: 0,
     env: { FLOTILLA_CLUSTER_SECRET: 'a secret that encrypts the keys of this test' },
@@ -193,6 +193,29 @@ it('keeps a site on HTTP while `expose` gets no certificate, and then redirects 
   expect(done.code, done.stderr).toBe(0);
   expect(await location()).toBe(`https://${host}:8081/live`);
   await servedEverywhere(host);
+});
+
+it('orders the certificate of an app again for a rollback, and then restores its redirect', async () => {
+  await validateThrough(cluster.nodes);
+  const [node] = cluster.nodes as [ClusterNode];
+  const host = 'app.acme.test';
+  const plain = { hosts: [host], httpPort: 8080, routes: [{ respond: { status: 200 } }] };
+  await write(node, 'PUT', '/v1/apps/app', {
+    ...plain,
+    httpsPort: 8081,
+    acme: { directory: pebble.directory, ca: 'pebble' },
+  });
+  await servedEverywhere(host);
+  await write(node, 'PUT', '/v1/apps/app', { ...plain, plainHttp: true });
+  const restored = await run('rollback', '--app', 'app');
+  expect(restored.code, restored.stderr).toBe(0);
+  const { headers } = await sendRequest(`http://127.0.0.1:${node.webPort}/`, {
+    method: 'GET',
+    headers: { host },
+    agent: false,
+  });
+  expect(headers.location).toBe(`https://${host}:8081/`);
+  expect((await run('delete', 'app', 'app')).code).toBe(0);
 });
 
 it.each(FATAL_STEPS)('issues one certificate if the leader dies at %s', async (step) => {

@@ -170,8 +170,10 @@ it('does not claim to serve an app whose backends are down, and fails if a chang
   expect(output).toMatch(/backend frail\/dead is down[^]*is configured, but no backend/);
   expect(output).not.toContain('Serving');
   await apply(0, fileOf('frail', { health }));
-  expect(await apply(1, fileOf('frail', down))).toContain('rollback --app frail');
-  await run(0, 'rollback', '--app', 'frail');
+  const advice = [...(await apply(1, fileOf('frail', down))).matchAll(/rollback .*/g)].map(([command]) => command);
+  expect(advice).toEqual([expect.stringMatching(/^rollback --app frail \d+$/)]);
+  await run(0, ...advice[0]!.split(' '));
+  expect(await visit('frail.test')).toBe('b1');
 });
 
 it('reports a guard only to its own app, and applies the same file again after its undo', async () => {
@@ -199,6 +201,7 @@ it('shifts, routes and deploys an app with two hosts', async () => {
   await run(0, 'shift', 'pair', '--to', 'pair-next', '--steps', '100', '--guard', '1s');
   expect(await Promise.all(hosts.map((host) => visit(host)))).toEqual(['b4', 'b4']);
   await run(0, 'weight', 'pair-next/b3', '100');
+  expect(await run(1, 'delete', 'route', 'web/pair')).toContain('app pair has one for each of its hosts');
   await run(0, 'route', 'web/gone', '{ match: { host: pair.test, path: /gone }, respond: { status: 410 } }');
   expect(await visit('pair.test', '/gone')).toBe(410);
   expect(await apply(1, fileOf('pair', { hosts, pools }))).toContain('/gone');

@@ -46,6 +46,9 @@ export const QUORUM_WAIT_MS = 2_000;
 export const FIRST_CHECKS_MS = 3_000;
 export const FIRST_CHECKS_POLL_MS = 100;
 
+/** How long a command waits for an ordered certificate. */
+export const CERTIFICATE_WAIT_MS = 120_000;
+
 /** How often `lock` retries while another machine holds the lock. */
 export const LOCK_RETRY_MS = 500;
 

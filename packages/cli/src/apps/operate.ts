@@ -1,10 +1,11 @@
 /** Deletes an app, rolls it back, or puts it into maintenance. */
-import { EXIT } from '@flotilla/shared';
+import { type AppDryRunResponse, EXIT } from '@flotilla/shared';
 import { CliError } from '../cli-error.ts';
-import { joinQueries } from '../client/index.ts';
+import { type ApiClient, joinQueries } from '../client/index.ts';
 import { type ApiContext, confirm, confirmOnTerminal } from '../command-base/index.ts';
 import { type GuardOptions, guardQuery, showWritten, whenWritten } from '../guards/index.ts';
 import { FLOTILLA } from '../invocation.ts';
+import { CERTIFICATE_WAIT_MS } from '../limits.ts';
 import { renderDiff } from '../output/diff.ts';
 import { remark, remarkWarnings, show, showDone } from '../output/index.ts';
 import {
@@ -17,6 +18,7 @@ import {
   rejectOpenDecisions,
 } from './decisions.ts';
 import { needingApps } from './requests.ts';
+import { awaitCertificates } from './serving.ts';
 
 export async function deleteApp(
   context: ApiContext,
@@ -78,12 +80,39 @@ export async function rollBackApp(
     guarding,
   );
   const writing = client.call('POST /v1/apps/:name/rollback', { ...request, query });
-  const written = { ...(await whenWritten(client, writing, planned.revision)), diff: planned.diff };
-  for (const host of planned.apps.flatMap(({ deferredRedirects }) => deferredRedirects))
+  const first = await whenWritten(client, writing, planned.revision);
+  // Waiting would use up the time of a guard, and a redirect would outlast an undo of its target.
+  const waits = wait !== 'commit' && first.guarded !== true;
+  const https = waits ? await completeHttps(client, planned, first.revision) : { apps: planned.apps, problems: [] };
+  for (const host of https.apps.flatMap(({ deferredRedirects }) => deferredRedirects))
     remark(`warning: HTTP still serves ${host}; once it has a certificate, apply the output of get app ${name}`);
   const { pools } = await client.get('GET /v1/apps/:name', { params: { name } });
   const concerns = (pool: string): boolean => pools.includes(pool);
-  await showWritten(context, `revision ${written.revision}: restored ${version}`, written, { ...options, concerns });
+  const appOf = planned.apps[0]?.change === 'created' ? undefined : () => name;
+  const written = { ...first, diff: planned.diff };
+  await showWritten(context, `revision ${first.revision}: restored ${version}`, written, {
+    ...options,
+    concerns,
+    appOf,
+  });
+  if (https.problems.length > 0) throw new CliError(EXIT.failure, https.problems.join('\n'));
+}
+
+/** A restored version may have to order its certificates again, and gets its redirects once they are issued. */
+async function completeHttps(client: ApiClient, { apps, restores }: AppDryRunResponse, revision: number) {
+  const params = { name: apps[0]?.name ?? '' };
+  const { app } = await client.get('GET /v1/apps/:name', { params });
+  const waiting = { timeoutMs: CERTIFICATE_WAIT_MS, print: remark, printsReasons: true };
+  const { hosts, problems } = await awaitCertificates(client, [app], apps, waiting);
+  if (apps.every(({ deferredRedirects }) => deferredRedirects.every((host) => hosts.has(host))))
+    return { apps, problems };
+  // What others have changed during the wait must stay: their edits, and a newer version of the app.
+  const current = await client.get('GET /v1/apps/:name', { params });
+  if (current.revision > revision) return { apps, problems };
+  const query = { wait: 'all', edits: 'merge', ifVersion: current.version };
+  const { body } = await client.call('POST /v1/apps/:name/rollback', { params, query, body: { revision: restores } });
+  remark(`revision ${body.revision}: HTTP redirects to HTTPS`);
+  return { apps: body.apps, problems };
 }
 
 export async function setAppMaintenance({ client, format }: ApiContext, name: string, isOn: boolean): Promise<void> {

@@ -18,7 +18,7 @@ interface Orders {
 /** Waits for the certificates that the cluster orders for the apps. `timeoutMs` is the time for all of them. */
 export async function awaitCertificates(
   client: ApiClient,
-  apps: readonly App[],
+  apps: readonly Pick<App, 'certificate'>[],
   outcomes: readonly AppOutcome[],
   wait: Parameters<typeof waitForCertificate>[2],
 ): Promise<Orders> {
@@ -72,16 +72,14 @@ export async function reportHosts(
   const names = new Set(outcomes.map(({ name }) => name));
   const apps = (await client.get('GET /v1/apps')).items.filter(({ name }) => names.has(name));
   const pools = new Set(apps.flatMap((app) => app.pools));
-  const { exitCode } = process;
+  // An app that has just taken over a site has no earlier version.
+  const created = new Set(outcomes.flatMap(({ name, change }) => (change === 'created' ? name : [])));
   const problems = await reportOutcome(client, {
     revision,
     diff,
     concerns: (pool) => isWholeCluster || pools.has(pool),
+    appOf: (pool) => apps.find((app) => !created.has(app.name) && app.pools.includes(pool))?.name,
   });
-  // The advice for a broken site is a rollback of the whole cluster, which would also revert later changes of others.
-  if (process.exitCode !== exitCode)
-    for (const { name } of outcomes.filter(({ change }) => change === 'changed'))
-      remark(`To restore only this app, run: ${FLOTILLA} rollback --app ${name}`);
   for (const state of await readBackends(client))
     if (pools.has(state.pool) && state.verdict === 'down') print(backendLine(`${state.pool}/${state.id}`, state));
   const { items: health } = await client.get('GET /v1/health', { query: LOCAL_READ });

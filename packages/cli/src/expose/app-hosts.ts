@@ -1,16 +1,14 @@
-/** Keeps `expose` away from the hosts and listeners of apps, whose next `apply` would undo its change. */
+/** Keeps `expose` away from the hosts, listeners and certificates of apps, whose next `apply` would undo its change. */
 import { EXIT } from '@flotilla/shared';
-import type { Document } from '@flotilla/shared/apps';
 import { CliError } from '../cli-error.ts';
 import { type ApiClient, ApiError } from '../client/index.ts';
 import { FLOTILLA } from '../invocation.ts';
 
-/** Throws if the host belongs to an app. Returns the listeners that apps have to themselves, each with its app. */
-export async function checkApps(
-  client: ApiClient,
-  { listeners }: Document,
-  host: string,
-): Promise<Map<string, string>> {
+/** Maps the names of what apps own to those apps. */
+export type AppOwners = Readonly<Record<'listeners' | 'certificates', ReadonlyMap<string, string>>>;
+
+/** Throws if the host belongs to an app. */
+export async function checkApps(client: ApiClient, host: string): Promise<AppOwners> {
   const { items } = await client.get('GET /v1/apps').catch((error: unknown) => {
     // An older node has no apps.
     if (error instanceof ApiError && error.code === 'NOT_FOUND') return { items: [] };
@@ -25,13 +23,8 @@ export async function checkApps(
   (edit its backends)
   ${FLOTILLA} apply ${owner}.yaml`,
     );
-  const owners = new Map<string, string>();
-  // The listener of an app is named after it, with a number if that name was taken.
-  for (const { name } of items) {
-    const named = listeners.filter((listener) => [listener.name, listener.name.replace(/-\d+$/, '')].includes(name));
-    const listener = named.at(-1);
-    if (listener !== undefined && (await client.get('GET /v1/apps/:name', { params: { name } })).app['listener'])
-      owners.set(listener.name, name);
-  }
-  return owners;
+  return {
+    listeners: new Map(items.flatMap(({ name, listener }) => (listener === null ? [] : [[listener, name] as const]))),
+    certificates: new Map(items.flatMap(({ name, certificates }) => certificates.map((item) => [item, name] as const))),
+  };
 }

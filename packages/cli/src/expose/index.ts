@@ -4,11 +4,11 @@ import { type HostPort, PORT_MAX } from '@flotilla/shared';
 import { apiCommand, apiContext, duration, numberBetween } from '../command-base/index.ts';
 import { withGuardOptions } from '../guards/index.ts';
 import { examples } from '../invocation.ts';
+import { CERTIFICATE_WAIT_MS } from '../limits.ts';
 import { collectTargets, parseListen, parseSiteName } from './arguments.ts';
 import type { ExposeOptions } from './run-expose.ts';
 import type { ProxyOptions } from './run-proxy.ts';
 
-const CERTIFICATE_WAIT_MS = 120_000;
 /** Leaves room for the Raft port, and for the search for a free pair. */
 const API_PORT_MAX = 65_000;
 

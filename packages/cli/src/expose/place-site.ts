@@ -8,6 +8,7 @@ import {
   type Cluster,
   type Document,
   freeName,
+  isForHost,
   namesOf,
   type Placement,
   PlacementError,
@@ -17,6 +18,7 @@ import {
 import { virtualIp } from '@flotilla/shared/schema';
 import { CliError } from '../cli-error.ts';
 import { FLOTILLA } from '../invocation.ts';
+import type { AppOwners } from './app-hosts.ts';
 import type { Discovered } from './lost-protection.ts';
 import type { Backends } from './pool.ts';
 
@@ -43,8 +45,7 @@ export interface Site extends Backends {
   readonly hasCheckHeaders?: boolean;
   /** The backends that pools have found through DNS. */
   readonly discovered?: readonly Discovered[];
-  /** Maps the listeners that an app has to itself to that app. */
-  readonly listenerOwners?: ReadonlyMap<string, string>;
+  readonly owners?: AppOwners;
 }
 
 export interface PlacedSite {
@@ -72,9 +73,9 @@ export function placeSite(current: Document, site: Site, nowMs: number): PlacedS
     certificates,
     nowMs,
     orderSettings,
-    mayShare: () => true,
+    mayShare: sharingRule(document, site),
     isIssued: (name) => site.issued?.includes(name) === true,
-    ownerOfListener: (name) => site.listenerOwners?.get(name),
+    ownerOfListener: (name) => site.owners?.listeners.get(name),
   };
   try {
     if (httpPort === httpsPort && chooseCertificate(app, host, cluster).presented.length > 0)
@@ -87,6 +88,19 @@ export function placeSite(current: Document, site: Site, nowMs: number): PlacedS
     const code = error.obstacle.endsWith('-taken') ? EXIT.failure : EXIT.usage;
     throw new CliError(code, remedies(error.message, site)[error.obstacle]);
   }
+}
+
+/** An app can change its certificates at any time, so a site does not begin to use one. Throws if the options name one. */
+function sharingRule({ listeners }: Document, { host, certificate = '', owners }: Site): Cluster['mayShare'] {
+  // Without the certificate that it has now, a site would lose HTTPS.
+  if (listeners.some(({ tls, routes }) => tls && routes.some((route) => isForHost(route, host)))) return () => true;
+  const owner = owners?.certificates.get(certificate);
+  if (owner !== undefined)
+    throw new CliError(
+      EXIT.failure,
+      `certificate ${certificate} belongs to app ${owner}, which may change or delete it; upload one for this site with: ${FLOTILLA} certs put NAME FILES`,
+    );
+  return ({ name }) => owners?.certificates.has(name) !== true;
 }
 
 const remedies = (message: string, { certificate }: Site): Record<PlacementObstacle, string> => ({

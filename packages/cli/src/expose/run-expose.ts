@@ -38,10 +38,7 @@ const BACKEND_WAIT_MS = 15_000;
 const SERVED_WAIT_MS = 5_000;
 
 export interface ExposeOptions
-  extends Omit<
-      Site,
-      'host' | 'acmeCaPem' | 'issued' | 'redirectPort' | 'hasCheckHeaders' | 'listenerOwners' | 'discovered'
-    >,
+  extends Omit<Site, 'host' | 'acmeCaPem' | 'issued' | 'redirectPort' | 'hasCheckHeaders' | 'owners' | 'discovered'>,
     GuardOptions {
   /** The long flags on the command line, without defaults and environment variables. */
   readonly typed: readonly string[];
@@ -79,7 +76,7 @@ export async function runExpose(context: ApiContext, host: string, options: Expo
       site = {
         ...site,
         redirectPort: redirectPort(node, site),
-        listenerOwners: await checkApps(client, current, host),
+        owners: await checkApps(client, host),
         discovered: current.pools.some(({ discover }) => discover)
           ? (await client.get('GET /v1/discoveries')).items
           : [],

@@ -357,6 +357,17 @@ it('applies --skip-verify to backends that keep their TLS settings', () => {
 });
 
 it('refuses a port that an app has to itself', () => {
-  const listenerOwners = new Map([['web', 'shop']]);
-  expect(() => expose(withRoutes(), 'a.test', ':1', { listenerOwners })).toThrow(/belongs to app shop.*--http-port/);
+  const owners = { listeners: new Map([['web', 'shop']]), certificates: new Map() };
+  expect(() => expose(withRoutes(), 'a.test', ':1', { owners })).toThrow(/belongs to app shop.*--http-port/);
+});
+
+it("does not begin to use an app's certificate, but leaves it to a site that has it", () => {
+  const owners = { listeners: new Map(), certificates: new Map([['one', 'shop']]) };
+  const { document } = expose({ ...EMPTY, certificates: [ONE] }, 'one.example', ':1', { certificate: 'one' });
+  const certificateOf = (host: string, options: Partial<Site>) =>
+    expose(document, host, ':2', options).certificate?.name;
+  expect(certificateOf('shop.example.com', {})).toBe('one');
+  expect(certificateOf('shop.example.com', { owners })).toBe('shop-example-com');
+  expect(() => certificateOf('shop.example.com', { owners, certificate: 'one' })).toThrow('belongs to app shop');
+  expect(certificateOf('one.example', { owners })).toBe('one');
 });

@@ -265,15 +265,15 @@ export async function showWritten<Result extends Written & Pick<Change, 'diff'>>
   context: ApiContext,
   sentence: string,
   written: Result,
-  options: VerdictOptions & Pick<Change, 'concerns'>,
+  options: VerdictOptions & Pick<Change, 'concerns' | 'appOf'>,
 ): Promise<Guard | null> {
   const { client, format } = context;
-  const { concerns, wait } = options;
+  const { concerns, appOf, wait } = options;
   if (format === 'table') show(sentence);
   const guard = await awaitVerdict(context, written, options);
   const isChecked = (written.diff ?? concerns) !== undefined && wait !== 'commit';
   let problems = isRejected(guard) ? guard?.evidence : undefined;
-  if (isChecked) problems ??= await reportOutcome(client, { ...written, concerns });
+  if (isChecked) problems ??= await reportOutcome(client, { ...written, concerns, appOf });
   if (format !== 'table') showDone(format, '', { ...written, ...(guard && { guard }), ...(problems && { problems }) });
   return guard;
 }

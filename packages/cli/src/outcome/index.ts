@@ -14,6 +14,8 @@ export interface Change {
   readonly diff?: ConfigDiff | undefined;
   /** Selects the pools that the command is about. The default is all. */
   readonly concerns?: ((pool: string) => boolean) | undefined;
+  /** Returns the app that can be restored alone if the pool is broken, which spares the later changes of other sites. */
+  readonly appOf?: ((pool: string) => string | undefined) | undefined;
   /** Gives all those pools this long to come up, whether or not they differ. */
   readonly waitMs?: number;
 }
@@ -55,8 +57,11 @@ export async function reportOutcome(client: ApiClient, change: Change): Promise<
     const switched = switchedPools((await read(previousRevision)).config, config, downBefore);
     const broken = failing.filter((name) => switched.has(name));
     if (broken.length === 0) return problems;
+    const apps = [...new Set(broken.map((name) => change.appOf?.(name)))];
+    const scopes = apps.includes(undefined) ? [''] : apps.map((app) => `--app ${app} `);
+    const undo = scopes.map((scope) => `${FLOTILLA} rollback ${scope}${previousRevision}`).join(' && ');
     remark(`${colors.red('flotilla:')} revision ${change.revision} leaves existing routes without a working backend in pool ${broken.join(', ')}
-The change stays in effect. Repair the pool, or run: ${FLOTILLA} rollback ${previousRevision}`);
+The change stays in effect. Repair the pool, or run: ${undo}`);
     process.exitCode ||= EXIT.failure;
   } catch (error) {
     // The change is already applied, so a failed query must not fail the command.

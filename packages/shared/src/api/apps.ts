@@ -33,6 +33,8 @@ const summaryFields = {
   name: string(),
   hosts,
   pools: strings(),
+  certificates: strings(),
+  listener: nullable(string(), 'The listener that the app has to itself.'),
   backends: object({ up: integer('Enabled, and not found down.'), total: integer() }),
   isInMaintenance: boolean(),
   isEdited: boolean('Its resources were changed by other means, apart from states, maintenance and renewals.'),

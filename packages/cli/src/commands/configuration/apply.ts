@@ -7,9 +7,8 @@ import { apiCommand, duration, waitOption } from '../../command-base/index.ts';
 import { hasApps, loadConfigSource, strictOption, withConfigSource } from '../../document/index.ts';
 import { withGuardOptions } from '../../guards/index.ts';
 import { examples } from '../../invocation.ts';
+import { CERTIFICATE_WAIT_MS } from '../../limits.ts';
 import { applyClusterFile, type ApplyOptions, diffClusterFile, type DiffOptions } from './apply-cluster.ts';
-
-const CERTIFICATE_WAIT_MS = 120_000;
 
 const commitOption = (): Option =>
   new Option(

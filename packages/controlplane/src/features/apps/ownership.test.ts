@@ -114,6 +114,22 @@ describe('names', () => {
       'routes[0] of listener http comes first',
     );
   });
+
+  it('warns if a wildcard app keeps the host on a port that the app does not use', () => {
+    log.apply(appOf('wild', { hosts: ['*.test'], certificates: [wild] }));
+    expect(warningsOf(log.apply(appOf('shop')))).toContain('https://shop.test stays with app wild');
+    expect(warningsOf(log.apply(appOf('blog', { certificates: [blog] })))).not.toContain('stays with');
+  });
+
+  it('reports its certificates and its own listener, whatever their names', () => {
+    log.applyCluster({ listeners: [http([], { name: 'shop' }), http([], { name: 'shop-9', port: 81 })] });
+    log.apply(appOf('shop', { certificates: [shop], httpsPort: 8443, listener: { allow: ['10.0.0.0/8'] } }));
+    log.apply(appOf('blog'));
+    expect(['shop', 'blog'].map((name) => log.describe(name))).toMatchObject([
+      { certificates: ['shop'], listener: 'shop-2' },
+      { certificates: [], listener: null },
+    ]);
+  });
 });
 
 describe('listeners', () => {

@@ -9,6 +9,7 @@ import { positionOn, serverNames, wildcardOf } from './certificate-choice.ts';
 import { unpublishedWarnings } from './client-ports.ts';
 import { certificatePath, joinPath, poolPath } from './file-paths.ts';
 import { distinct, invalidApps, within } from './parse.ts';
+import { originName } from './site.ts';
 import { keyOf, type KeyKind } from './state/rows.ts';
 import type { Target, TargetOrigin, Wish } from './target.ts';
 import type { Uses } from './uses.ts';
@@ -168,16 +169,25 @@ function routesAhead({ batch, delta, after }: Review): Map<string, string> {
 }
 
 function hostWarnings(
-  { ownerOf }: Review,
-  { app, previous, owns }: Target,
+  { batch, ownerOf }: Review,
+  { app, previous, owns, origins }: Target,
   ahead: ReadonlyMap<string, string>,
 ): ErrorDetail[] {
   return (owns === null ? [] : app.hosts).flatMap((host, at) => {
     const isNew = previous?.owns.includes(keyOf('host', host)) !== true;
     const wider = widerHosts(host).find((item) => ownerOf(keyOf('host', item)) !== undefined);
     const owner = isNew && wider !== undefined ? ownerOf(keyOf('host', wider)) : undefined;
+    const isTaken = owner !== undefined && owner !== app.app;
+    const own = origins.flatMap((origin) => (origin.host === host ? origin.listener.name : []));
+    const left = (batch.routes.get(wider ?? '') ?? []).filter(
+      ({ listener }) => isTaken && !own.includes(listener.name),
+    );
     return [
-      ...(owner === undefined || owner === app.app ? [] : [`takes ${host} from app ${owner}, which has ${wider}`]),
+      ...(isTaken ? [`takes ${host} from app ${owner}, which has ${wider}`] : []),
+      ...left.map(
+        ({ listener }) =>
+          `${originName(host, listener)} stays with app ${owner}, because this app does not use that port`,
+      ),
       ...(ahead.has(host) ? [`${ahead.get(host)} comes first, and takes requests of ${host}`] : []),
     ].map((message) => ({ path: `hosts[${at}]`, message }));
   });

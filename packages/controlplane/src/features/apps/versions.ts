@@ -113,6 +113,6 @@ export function versionToRestore(state: ReadonlyState, name: string, revision: n
   const stored = accepted.map((item) => item.revision).join(', ');
   const which = revision === undefined ? 'no earlier version' : `no stored version of revision ${revision}`;
   throw new FlotillaError('NOT_FOUND', `app ${name} has ${which}`, {
-    hint: `Its versions have the revisions ${stored}.`,
+    hint: `Name one of the stored revisions: ${stored}.`,
   });
 }

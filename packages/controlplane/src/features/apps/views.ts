@@ -69,6 +69,8 @@ function summaryOf(state: ReadonlyState, routes: LiveRoutes, row: AppRow, node: 
     name: row.name,
     hosts: hosts.map((host) => ({ host, url: urlOf(node, routes.get(host) ?? []) })),
     pools: pools.map(({ name }) => name),
+    certificates: namesIn(row.owns, 'certificate').filter((name) => state.certificates.has(name)),
+    listener: namesIn(row.owns, 'listener').find((name) => state.listeners.has(name)) ?? null,
     backends: { up: keys.filter(isUp).length, total: keys.length },
     isInMaintenance: isClosed(hosts.flatMap((host) => routes.get(host) ?? []).flatMap((origin) => origin.routes)),
     isEdited: isEdited(state, routes, row),

@@ -71,7 +71,7 @@ const ROUTE: Kind = {
   kind: 'route',
   read(state, ref, level) {
     const [route, second] = routesWithKey(state, ref);
-    if (second !== undefined) throw new FlotillaError('CONFLICT', ambiguousKey(ref));
+    if (second !== undefined) throw new FlotillaError('CONFLICT', ambiguousKey(state, ref));
     return route && complete(schemaAt(RouteSchema, level), route);
   },
 };

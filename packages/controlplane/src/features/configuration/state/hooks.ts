@@ -31,6 +31,7 @@ export interface ConfigurationHooks {
   readonly beforeGuardUndo?: (context: Context, revisions: readonly number[]) => void;
   /** Returns a text that changes whenever an app does. */
   readonly digestOfApps?: (state: ReadonlyState) => string;
+  readonly appOfHost?: (state: ReadonlyState, host: string) => string | undefined;
   /** Called before the row of a pool is written, or removed if `next` is null. */
   readonly beforePoolChanges?: (context: Context, name: string, next: PoolRow | null) => void;
   /** Called after a plan has written or removed a pool and its backends. */

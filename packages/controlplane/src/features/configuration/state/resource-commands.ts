@@ -129,7 +129,7 @@ function planRoute(state: ReadonlyState, command: ResourceCommand, level: number
   const row = rowsOf(state, 'listeners').get(listener);
   if (row === undefined) return refused('NOT_FOUND', `there is no listener ${listener}`);
   const [present, second] = routesWithKey(state, command);
-  if (second !== undefined) return refused('CONFLICT', ambiguousKey(command));
+  if (second !== undefined) return refused('CONFLICT', ambiguousKey(state, command));
   if (command.type !== 'resource.put' && present === undefined) return refused('NOT_FOUND', `there is no ${target}`);
   if (alreadyExists(command, present)) return refused('ALREADY_EXISTS', `${target} already exists`);
   const position = present === undefined ? providedRoutesPosition(row.routes) : row.routes.indexOf(present);

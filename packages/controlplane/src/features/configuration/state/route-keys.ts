@@ -1,4 +1,5 @@
 /** Finds a configured route by its key: its name, or without one, the host or server name that it matches. */
+import { callHooks } from '../../../state/feature.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
 import type { ResourceRef } from './commands.ts';
 import type { StoredRoute } from './tables.ts';
@@ -12,5 +13,15 @@ export function routesWithKey(state: ReadonlyState, { listener = '', name }: Res
   return state.listeners.get(listener)?.routes.filter((route) => keyOfRoute(route) === name) ?? [];
 }
 
-export const ambiguousKey = ({ listener = '', name }: ResourceRef): string =>
-  `listener ${listener} has several routes with the name or host ${name}; give them different names in the listener`;
+export function ambiguousKey(state: ReadonlyState, ref: ResourceRef): string {
+  const { listener = '', name } = ref;
+  const owners = new Set(
+    routesWithKey(state, ref).map(({ match }) => callHooks(state, 'appOfHost', state, match.host ?? '')[0]),
+  );
+  const [app] = owners;
+  const remedy =
+    app !== undefined && owners.size === 1
+      ? `app ${app} has one for each of its hosts, so see and change them in the app's file`
+      : 'give them different names in the listener';
+  return `listener ${listener} has several routes with the name or host ${name}; ${remedy}`;
+}
