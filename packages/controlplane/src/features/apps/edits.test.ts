@@ -1,7 +1,7 @@
 /** Which changes of a colleague survive the next file, and which need a decision. */
 import { beforeEach, describe, expect, it } from 'vitest';
 import { AppLog } from './testing/app-log.ts';
-import { appOf, backendOf, certificateOf, refusalOf, routesOf } from './testing/samples.ts';
+import { ACME, appOf, backendOf, certificateOf, refusalOf, routesOf } from './testing/samples.ts';
 
 const [first, renewed, third, other] = await Promise.all([
   certificateOf('own', 'shop.test'),
@@ -72,6 +72,15 @@ describe('operational values', () => {
     expect([filtersOf(), backendOf(log)?.weight]).toEqual([['maintenance', 'maintenance', ''], 7]);
   });
 });
+
+it.for([{}, { acme: ACME }])(
+  'changes nothing if a file that has ordered certificates is applied again: %j',
+  (fields) => {
+    const file = appOf('shop', { hosts: ['shop.example.com', 'www.example.com'], ...fields });
+    log.apply(file);
+    expect(log.apply(file)).toMatchObject({ changed: false, apps: [{ change: 'unchanged' }] });
+  },
+);
 
 describe('other edits', () => {
   it('need a decision, unless the file agrees with them', () => {

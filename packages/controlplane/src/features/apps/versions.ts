@@ -2,7 +2,8 @@
 import { createHash } from 'node:crypto';
 import { FlotillaError, merge } from '@flotilla/shared';
 import { type App, namesOf, type Resources } from '@flotilla/shared/apps';
-import { KEPT_KEY } from '@flotilla/shared/schema';
+import { AcmeSchema, KEPT_KEY } from '@flotilla/shared/schema';
+import { omitDefaults } from '@flotilla/shared/yaml';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import { byCodeUnit } from '../../state/table.ts';
 import { type MaintenanceFilter, splitMaintenance } from './maintenance.ts';
@@ -21,7 +22,11 @@ export const expansionOf = ({ expansion }: VersionContent): Expansion => JSON.pa
 
 export function versionContent(app: App, expansion: Expansion): VersionContent {
   const certificates = app.certificates?.map((item) => (item.keyPem ? { ...item, keyPem: KEPT_KEY } : item));
-  const entries = expansion.certificates.map(({ name, acme }) => ({ name, ...(acme && { acme }) }));
+  // An order that is read back from the cluster has its defaults, but must equal the one that created it.
+  const entries = expansion.certificates.map(({ name, acme }) => ({
+    name,
+    ...(acme && { acme: omitDefaults(AcmeSchema, acme) }),
+  }));
   return {
     app: JSON.stringify({ ...app, certificates }),
     expansion: JSON.stringify({ ...expansion, certificates: entries }),
