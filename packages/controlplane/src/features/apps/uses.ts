@@ -1,7 +1,7 @@
 /** Finds what uses a pool or a certificate. Users are keys such as `host/shop.example.com` and `listener/db`. */
 import type { StoredListener } from '@flotilla/shared';
 import { servesHttp, siteOf } from '@flotilla/shared/apps';
-import { poolOfRecord } from '@flotilla/shared/schema';
+import { namesUsedBy, poolOfRecord } from '@flotilla/shared/schema';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import { ownerOf, steeringOf, type StoredRoute } from '../configuration/state/index.ts';
 import { type CertificateChoice, positionOn, serverNames, wildcardOf } from './certificate-choice.ts';
@@ -38,8 +38,8 @@ export class Uses {
   }
 
   ofPool(name: string): readonly string[] {
-    const mayUse = ({ pool, split, filters }: StoredRoute): boolean =>
-      pool === name || split.length > 0 || filters !== undefined;
+    const mayUse = ({ pool, split, filters = [] }: StoredRoute): boolean =>
+      pool === name || split.length > 0 || filters.some((filter) => namesUsedBy(filter, 'pools').includes(name));
     if (this.#scansCount++ < SCANS_MAX_COUNT) return this.#poolUsers(mayUse).get(name) ?? [];
     return (this.#ofPools ??= this.#poolUsers(() => true)).get(name) ?? [];
   }
