@@ -139,6 +139,15 @@ it('warns if an app loses its access rule, and shows only its own routes in a dr
   expect((await succeed('PUT /v1/apps/shop', appOf('shop'))).warnings).toEqual(warnings);
 });
 
+it('shows only the certificate that an app adds to a shared listener', async () => {
+  await succeed('PUT /v1/apps/shop', appOf('shop', withTls()));
+  const file = appOf('blog', { ...withTls(), certificate: 'next', certificates: [{ name: 'next', ...TWO }] });
+  const { diff } = await succeed('PUT /v1/apps/blog?dryRun=true', file);
+  expect(diff.changes.filter(({ path }: { path: string }) => path.includes('.tls.'))).toEqual([
+    { path: 'listeners.https.tls.certificates', kind: 'added', after: 'next' },
+  ]);
+});
+
 it('starts and ends maintenance, and checks its page', async () => {
   await succeed('PUT /v1/apps/shop', appOf('shop'));
   expect(await pathsOf('PUT /v1/apps/shop/maintenance', { except: ['office'] })).toEqual([422, 'except[0]']);

@@ -4,6 +4,7 @@
  */
 import {
   type Config,
+  type ConfigChange,
   type ConfigDiff,
   type ErrorDetail,
   FlotillaError,
@@ -181,5 +182,16 @@ function diffOfPlan(
     pools: [...pools].flatMap((name) => readItem(state, 'pools', name) ?? []),
     certificates: Object.keys(plan.certificates).flatMap((name) => readItem(state, 'certificates', name) ?? []),
   });
-  return diffConfig(documentOf(before, after), documentOf(after, before));
+  const diff = diffConfig(documentOf(before, after), documentOf(after, before));
+  return { ...diff, changes: diff.changes.flatMap(byCertificate) };
+}
+
+/** The narrowed lists of certificates are not the real ones, so each name becomes a change of its own. */
+function byCertificate(change: ConfigChange): ConfigChange[] {
+  const { path, before, after } = change;
+  if (!path.endsWith('.tls.certificates') || !Array.isArray(before) || !Array.isArray(after)) return [change];
+  return [
+    ...before.map((name: string): ConfigChange => ({ path, kind: 'removed', before: name })),
+    ...after.map((name: string): ConfigChange => ({ path, kind: 'added', after: name })),
+  ];
 }
