@@ -119,6 +119,18 @@ describe('names', () => {
     log.apply(appOf('wild', { hosts: ['*.test'], certificates: [wild] }));
     expect(warningsOf(log.apply(appOf('shop')))).toContain('https://shop.test stays with app wild');
     expect(warningsOf(log.apply(appOf('blog', { certificates: [blog] })))).not.toContain('stays with');
+    expect(warningsOf(log.apply(appOf('blog', { plainHttp: true })))).toContain(
+      'https://blog.test stays with app wild',
+    );
+  });
+
+  it('warns once if a later wildcard app gets a host on a port that its app does not use', () => {
+    log.apply([appOf('shop'), appOf('blog', { certificates: [blog] })]);
+    const file = appOf('wild', { hosts: ['*.test'], certificates: [wild] });
+    expect(warningsOf(log.apply(file))).toBe(
+      'hosts[0]: https://shop.test goes to this app, because app shop does not use that port',
+    );
+    expect(warningsOf(log.apply({ ...file, algorithm: 'maglev' }))).toBe('');
   });
 
   it('reports its certificates and its own listener, whatever their names', () => {

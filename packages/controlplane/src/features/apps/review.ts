@@ -1,6 +1,6 @@
 /** Checks how a planned change of apps affects other sites, and how those affect the apps. */
 import { type ErrorDetail, KIND_OF, refusesAll } from '@flotilla/shared';
-import { isConditional, siteOf, widerHosts } from '@flotilla/shared/apps';
+import { isConditional, type ListenerRef, siteOf, widerHosts } from '@flotilla/shared/apps';
 import { acmeWarnings, answerableChallenges } from '@flotilla/shared/schema';
 import { clusterLevel, type ReadonlyState } from '../../state-machine/index.ts';
 import { type Delta, rowsOf, servedCertificate, steeringOf } from '../configuration/state/index.ts';
@@ -169,27 +169,44 @@ function routesAhead({ batch, delta, after }: Review): Map<string, string> {
 }
 
 function hostWarnings(
-  { batch, ownerOf }: Review,
+  review: Review,
   { app, previous, owns, origins }: Target,
   ahead: ReadonlyMap<string, string>,
 ): ErrorDetail[] {
+  const { batch, ownerOf } = review;
   return (owns === null ? [] : app.hosts).flatMap((host, at) => {
     const isNew = previous?.owns.includes(keyOf('host', host)) !== true;
     const wider = widerHosts(host).find((item) => ownerOf(keyOf('host', item)) !== undefined);
-    const owner = isNew && wider !== undefined ? ownerOf(keyOf('host', wider)) : undefined;
-    const isTaken = owner !== undefined && owner !== app.app;
-    const own = origins.flatMap((origin) => (origin.host === host ? origin.listener.name : []));
+    const owner = wider !== undefined ? ownerOf(keyOf('host', wider)) : undefined;
+    const isBelowOther = owner !== undefined && owner !== app.app;
+    const own = origins.flatMap((origin) => (origin.host === host ? origin.listener : []));
+    const wasOn = ({ name }: ListenerRef) => batch.routes.get(host)?.some(({ listener }) => listener.name === name);
     const left = (batch.routes.get(wider ?? '') ?? []).filter(
-      ({ listener }) => isTaken && !own.includes(listener.name),
+      ({ listener }) => isBelowOther && (isNew || wasOn(listener)) && !own.some(({ name }) => name === listener.name),
     );
     return [
-      ...(isTaken ? [`takes ${host} from app ${owner}, which has ${wider}`] : []),
+      ...(isNew && isBelowOther ? [`takes ${host} from app ${owner}, which has ${wider}`] : []),
       ...left.map(
         ({ listener }) =>
           `${originName(host, listener)} stays with app ${owner}, because this app does not use that port`,
       ),
+      ...own.flatMap((listener) => (wasOn(listener) ? [] : gainedHosts(review, host, listener))),
       ...(ahead.has(host) ? [`${ahead.get(host)} comes first, and takes requests of ${host}`] : []),
     ].map((message) => ({ path: `hosts[${at}]`, message }));
+  });
+}
+
+/** Describes the hosts of other apps whose requests a wildcard gets, because they have no routes on its listener. */
+function gainedHosts({ after, uses, ownerOf }: Review, wildcard: string, listener: ListenerRef): string[] {
+  if (!wildcard.startsWith('*')) return [];
+  const [app, present] = [ownerOf(keyOf('host', wildcard)), uses.hostsOn(listener.name)];
+  const all = new Set(Array.from(after.listeners.keys()).flatMap((name) => [...uses.hostsOn(name)]));
+  return [...all].flatMap((host) => {
+    const owner = ownerOf(keyOf('host', host)) ?? app;
+    const isGained = owner !== app && [host, ...widerHosts(host)].find((site) => present.has(site)) === wildcard;
+    return isGained
+      ? `${originName(host, listener)} goes to this app, because app ${owner} does not use that port`
+      : [];
   });
 }
 
