@@ -3,27 +3,23 @@
  * plane must treat the requests of all other sites as before, and those of an applied app as its file says.
  */
 // oxlint-disable vitest/no-standalone-expect -- the rule does not recognize methods as helpers of tests
-import { AppLog, type AppLogOptions, compileRouting } from '@flotilla/controlplane/testing';
-import { explain } from '@flotilla/dataplane/table';
+import { AppLog, type AppLogOptions } from '@flotilla/controlplane/testing';
 import { seededRandom, TestAuthority, type TestCertificate } from '@flotilla/dataplane/testing';
-import { FlotillaError, type ListenerSpec, type RoutingSnapshot } from '@flotilla/shared';
-import { certificateFacts } from '@flotilla/shared/runtime';
+import { type AppDetail, FlotillaError } from '@flotilla/shared';
 import { seeds } from '@flotilla/shared/testing';
 import { expect, test } from 'vitest';
+import {
+  ALL_HOSTS,
+  type Answer,
+  answersFor,
+  answersOf,
+  APPS,
+  HOSTS,
+  PATHS,
+  PLAIN_SITES,
+} from './testing/site-answers.ts';
 
 const STEPS_COUNT = 60;
-/** The hosts that each author may use. The site of `legacy` begins in the cluster's file. */
-const HOSTS: Readonly<Record<string, readonly string[]>> = {
-  shop: ['shop.test', 'www.shop.test', 'shop.w.test'],
-  blog: ['blog.w.test', 'blog.test'],
-  wild: ['*.w.test', 'w.test'],
-  deep: ['*.d.w.test'],
-  legacy: ['legacy.test'],
-};
-const APPS = Object.keys(HOSTS);
-const PLAIN_SITES = ['plain.w.test', 'default.test'];
-const ALL_HOSTS = [...Object.values(HOSTS).flat(), ...PLAIN_SITES];
-const PATHS = ['/', '/api/v', '/admin', '/extra'];
 const DENY = { type: 'deny', when: { pathPrefix: '/admin' } };
 /** The position of a new host depends on such routes. No request of the test matches them. */
 const FOR_ALL_HOSTS = [
@@ -37,47 +33,6 @@ const issued = new Map<string, Promise<TestCertificate>>();
 const certificateFor = (names: readonly string[]) =>
   issued.getOrInsertComputed(names.join(), () => authority.issue('test', names));
 
-interface Answer {
-  readonly action: string;
-  readonly backends: readonly string[];
-  readonly filters: readonly string[];
-  readonly certificate: string | undefined;
-}
-
-/** An independent statement of the rule in docs/tls.md: an exact name, then a wildcard, then the first. */
-function certificateOf({ certificates }: RoutingSnapshot, { tls }: ListenerSpec, host: string): string | undefined {
-  const namesOf = (name: string) =>
-    certificateFacts(certificates.find((item) => item.name === name)!.certPem)!.dnsNames;
-  const withName = (wanted: string) => tls?.certificates.find((name) => namesOf(name).includes(wanted));
-  return withName(host) ?? withName(host.replace(/^[^.]+/, '*')) ?? tls?.certificates[0];
-}
-
-/** Returns the answers for each host on each port on which it has routes, by keys such as `shop.test 443 /admin`. */
-function answersOf(log: AppLog): Map<string, Answer> {
-  const snapshot = compileRouting(log.state);
-  const answers = new Map<string, Answer>();
-  for (const listener of snapshot.listeners)
-    for (const site of ALL_HOSTS.filter((host) => listener.routes.some(({ match }) => match.host === host)))
-      for (const path of PATHS) {
-        const host = site.replace('*', 'any');
-        const request = { listener: listener.name, host, path, method: 'GET', clientIp: '10.9.9.9', headers: [] };
-        const { action, pools, filters, refusal } = explain(snapshot, request)!;
-        const backends = snapshot.pools
-          .filter(({ name }) => pools.some(({ pool }) => pool === name))
-          .flatMap((pool) => pool.backends);
-        answers.set(`${site} ${listener.port} ${path}`, {
-          action: action?.type ?? refusal,
-          backends: backends.map(({ port, weight, state }) => `${port} ${weight} ${state}`),
-          filters: filters.filter(({ applies }) => applies).map(({ name }) => name),
-          certificate: certificateOf(snapshot, listener, host),
-        });
-      }
-  return answers;
-}
-
-const answersFor = (answers: ReadonlyMap<string, Answer>, hosts: readonly string[]) =>
-  Object.fromEntries([...answers].filter(([key]) => hosts.includes(key.split(' ')[0]!)));
-
 interface File {
   readonly app: string;
   readonly hosts: readonly string[];
@@ -89,6 +44,16 @@ interface File {
   readonly plainHttp?: boolean;
 }
 
+interface OpenGuard {
+  readonly revision: number;
+  readonly kind: string;
+  /** The app and its answers before the change. */
+  readonly view: AppDetail | null;
+  readonly answers: Readonly<Record<string, Answer>>;
+  /** The certificates of all listeners after the change. */
+  readonly presented: string;
+}
+
 class Scenario {
   readonly log = new AppLog();
   readonly steps: string[] = [];
@@ -96,6 +61,7 @@ class Scenario {
   readonly #seen: Set<string>;
   /** The apps that existed at each revision. */
   readonly #past = new Map<number, readonly string[]>();
+  readonly #guards = new Map<string, OpenGuard>();
 
   constructor(seed: number, seen: Set<string>) {
     this.#random = seededRandom(seed);
@@ -228,8 +194,8 @@ class Scenario {
   }
 
   /** An author wants, or refers to, something of another site. */
-  async trespass(app: string): Promise<void> {
-    const [file, other] = [await this.#fileOf(app), this.#pick(APPS.filter((name) => name !== app))];
+  async trespass(app: string, other: string): Promise<void> {
+    const file = await this.#fileOf(app);
     const [host] = HOSTS[other]! as [string];
     const certificates = [
       { name: `${app}-wide`, ...(await certificateFor([...file.hosts, this.#pick([host, 'plain.w.test'])])) },
@@ -283,35 +249,76 @@ class Scenario {
       });
   }
 
-  async undo(app: string, before: ReadonlyMap<string, Answer>): Promise<void> {
-    const view = () => (this.log.names.includes(app) ? { ...this.log.describe(app), versions: [], version: '' } : null);
-    const [old, file] = [view(), await this.#fileOf(app)];
+  #viewOf = (app: string) =>
+    this.log.names.includes(app) ? { ...this.log.describe(app), versions: [], version: '' } : null;
+
+  /** Changes an app under a guard, which stays open until the next turn of its author. */
+  async guard(app: string, before: ReadonlyMap<string, Answer>): Promise<void> {
+    const [view, file] = [this.#viewOf(app), await this.#fileOf(app)];
     const options = { guard: GUARD, takeOver: true, edits: 'overwrite' } as const;
-    const isDeletion = old !== null && this.#chance(0.3);
+    const isDeletion = view !== null && this.#chance(0.3);
     const changed = this.#attempt(() => (isDeletion ? this.log.delete(app, options) : this.log.apply(file, options)));
     if (changed === null || !this.log.state.guardedChanges.has(String(changed.revision))) return;
-    this.log.must({ type: 'guard.abort', revision: changed.revision });
-    if (this.log.state.guards.get(String(changed.revision))?.status !== 'undone') return;
-    this.#seen.add(isDeletion ? 'undid a deletion' : old === null ? 'undid a creation' : 'undid a change');
-    expect(answersOf(this.log)).toEqual(before);
-    expect(view()).toEqual(old);
+    const kind = isDeletion ? 'deletion' : view === null ? 'creation' : 'change';
+    const answers = answersFor(before, HOSTS[app]!);
+    this.#guards.set(app, { revision: changed.revision, kind, view, answers, presented: this.#presented() });
+  }
+
+  #presented = (): string => String(Array.from(this.log.state.listeners.entries(), ([, { tls }]) => tls?.certificates));
+
+  undo(app: string): void {
+    const [guard, before] = [this.#guards.get(app), answersOf(this.log)];
+    if (guard === undefined) return;
+    const { revision, kind, view, answers, presented } = guard;
+    this.steps.push(`undo the ${kind} of ${app}`);
+    this.#guards.delete(app);
+    if (presented !== this.#presented()) this.#seen.add(`undid a ${kind} after another site changed the certificates`);
+    for (const other of this.#guards.values())
+      this.#seen.add(`undid the ${other.revision > revision ? 'earlier' : 'later'} of two guards`);
+    this.log.must({ type: 'guard.abort', revision });
+    const { status, kept, evidence } = this.log.state.guards.get(String(revision))!;
+    // No undo sends requests to a pool whose backends are all draining, which may be that of the wildcard.
+    const hadDrain = [view, this.#viewOf('wild')].some((item) => item && item.backends.up < item.backends.total);
+    if (hadDrain && /no backend in service|no healthy backend/.test(evidence.join())) return;
+    expect({ status, evidence }).toMatchObject({ status: 'undone' });
+    // The site without a certificate of its own gets whichever is first, and may need one that should go.
+    const hasDefault = before.has('default.test 443 /');
+    expect(kept.filter((path) => !hasDefault || !path.includes('certificates.'))).toEqual([]);
+    const others = ALL_HOSTS.filter((host) => !HOSTS[app]!.includes(host) && host !== 'default.test');
+    // A restored certificate returns to its position, even if it also has the name of a site that came since.
+    const isWide = view?.certificates.includes(`${app}-wide`) === true;
+    const ofOthers = (all: ReadonlyMap<string, Answer>) =>
+      Object.entries(answersFor(all, others)).map(([key, answer]) => [
+        key,
+        isWide ? { ...answer, certificate: '' } : answer,
+      ]);
+    expect(ofOthers(answersOf(this.log))).toEqual(ofOthers(before));
+    expect(answersFor(answersOf(this.log), HOSTS[app]!)).toEqual(answers);
+    expect(this.#viewOf(app)).toEqual(view);
   }
 
   async step(): Promise<void> {
     const { log } = this;
-    const [app, before] = [this.#pick(APPS), answersOf(log)];
+    const app = this.#pick(APPS);
+    this.undo(app);
     const exists = log.names.includes(app);
     const operation = this.#pick([
-      ...['apply', 'apply', 'apply', 'trespass', 'undo', 'rollback', 'cluster'],
+      ...['apply', 'apply', 'apply', 'trespass', 'guard', 'guard', 'rollback', 'cluster'],
       ...(exists ? ['delete', 'edit', 'edit', 'edit', 'maintenance', 'apply', 'apply'] : []),
       ...(this.#chance(0.3) ? ['expose', 'revert'] : []),
     ]);
+    // These may rename the listeners or revert a guarded change, which replaces it.
+    if (['cluster', 'revert'].includes(operation)) for (const name of APPS) this.undo(name);
+    const other = this.#pick(APPS.filter((name) => name !== app));
+    // The names that a guarded change has given up are free, and taking them replaces it too.
+    if (operation === 'trespass') this.undo(other);
+    const before = answersOf(log);
     this.steps.push(`${operation} ${app}`);
     this.#past.set(log.state.meta.revision, log.names);
     let touched = HOSTS[app]!;
     if (operation === 'apply') await this.apply(app, before);
-    else if (operation === 'trespass') await this.trespass(app);
-    else if (operation === 'undo') await this.undo(app, before);
+    else if (operation === 'trespass') await this.trespass(app, other);
+    else if (operation === 'guard') await this.guard(app, before);
     else if (operation === 'edit') this.edit(app);
     else if (operation === 'cluster') touched = await this.applyCluster();
     else if (operation === 'maintenance') log.setMaintenance(app, this.#chance(0.7) ? {} : null);
@@ -349,7 +356,7 @@ class Scenario {
 
 test('changes one site without changing the answers of any other, and makes an app equal to its file', async () => {
   const seen = new Set<string>();
-  for (const seed of seeds({ few: 3, many: 400, kept: [1, 2, 3, 4, 5, 6, 7, 8, 21] })) {
+  for (const seed of seeds({ few: 3, many: 400, kept: [3, 9, 20, 52, 75, 98, 182] })) {
     const scenario = new Scenario(seed, seen);
     try {
       await scenario.applyCluster();
@@ -364,6 +371,7 @@ test('changes one site without changing the answers of any other, and makes an a
     ...['merge of edits', 'overwrite of edits', 'refused: also be presented', 'refused: belongs to app'],
     ...['refused: conflict with', 'refused: is used by', 'refused: to no app', 'refused: undo edits'],
     ...['revived by a rollback', 'rollback', 'rollback of a deletion', 'takeover'],
-    ...['undid a change', 'undid a creation', 'undid a deletion'],
+    ...['change', 'creation', 'deletion'].map((kind) => `undid a ${kind} after another site changed the certificates`),
+    ...['undid the earlier of two guards', 'undid the later of two guards'],
   ]);
 }, 600_000);

@@ -231,6 +231,7 @@ export const FEATURE_LEVELS = [
       notifications: 'The cluster records the problems that have lasted, and sends messages about them.',
       blocks: 'Addresses and networks can be blocked for a time, outside the configuration.',
       apps: 'A site can be applied as an app, which owns its routes, pools and certificates.',
+      siteGuards: 'Guards keep the sites of a shared listener apart, including their certificates.',
       inputBranches: 'A stored input of `apply` names the Git branch and the time of its commit.',
       checkHeaders: 'A health check can send headers.',
       failureKinds: 'Failed checks have a kind, and a backend that is only busy keeps its connections.',

@@ -8,7 +8,7 @@ export interface Edit {
   readonly before?: string;
   /** The row of the history that has the previous certificate or secret, where rotations of the key reach it. */
   readonly revision?: number;
-  /** Marks an order that has not changed. It only says where removed items belong. */
+  /** Marks an edit that owns no value. It only says where removed items belong, or what a listener without sites is. */
   readonly isHint?: true;
   /** Set if an accepted change has edited a part of this value, which therefore cannot be reverted. */
   readonly isPinned?: true;
@@ -17,6 +17,9 @@ export interface Edit {
 /** Ends the path of an edit whose value is the order of a list. No field or item can have this name. */
 export const ORDER = '\n';
 
+/** These end the path of a hint whose value is a listener without sites, which the change has created or removed. */
+export const [CREATED, REMOVED] = ['\ncreated', '\nremoved'];
+
 export const isKeyItem = (path: readonly string[]): boolean =>
   path.length === 2 && (path[0] === 'certificates' || path[0] === 'secrets') && path[1] !== ORDER;
 
@@ -24,24 +27,45 @@ function childrenOf(value: unknown, name = ''): ReadonlyMap<string, unknown> | n
   return isObject(value) ? new Map(Object.entries(value)) : itemsByKey(name, value);
 }
 
-/** Returns the edits with which `revision` turns one document into another. */
-export function findEdits(before: unknown, after: unknown, revision: number, path: readonly string[] = []): Edit[] {
+const isCertificateList = (path: readonly string[]): boolean =>
+  path.length === 4 && path[0] === 'listeners' && path[2] === 'tls' && path[3] === 'certificates';
+
+/** Returns null if a name is repeated. Such a list is one value. */
+function namesOf(value: unknown): ReadonlyMap<string, unknown> | null {
+  if (!Array.isArray(value)) return null;
+  const names = new Map(value.map((name: string) => [name, name]));
+  return names.size === value.length ? names : null;
+}
+
+export interface Comparison {
+  /** The revision that makes the change. */
+  readonly revision: number;
+  /** Whether each certificate of a listener is a value of its own. Since feature level 9. */
+  readonly splitsCertificates?: boolean;
+}
+
+/** Returns the edits that turn one document into another. */
+export function findEdits(before: unknown, after: unknown, how: Comparison, path: readonly string[] = []): Edit[] {
   // Documents, their lists, listeners and lists of routes can be large, and share their unchanged parts.
   const isLarge = path.length < 2 || (path[0] === 'listeners' && path.length < 4);
   if (isLarge ? before === after : isSame(before, after)) return [];
   if (before === undefined) return [{ path }];
-  if (isKeyItem(path)) return [{ path, revision }];
-  const [previous, next] = [childrenOf(before, path.at(-1)), childrenOf(after, path.at(-1))];
+  if (isKeyItem(path)) return [{ path, revision: how.revision }];
+  const isNames = how.splitsCertificates === true && isCertificateList(path);
+  const read = (value: unknown) => (isNames ? namesOf(value) : childrenOf(value, path.at(-1)));
+  const [previous, next] = [read(before), read(after)];
   if (previous === null || next === null)
     return isSame(before, after) ? [] : [{ path, before: JSON.stringify(before) }];
   const keys = [...previous.keys()];
   const edits = [...new Set([...keys, ...next.keys()])].flatMap((key) =>
-    findEdits(previous.get(key), next.get(key), revision, [...path, key]),
+    findEdits(previous.get(key), next.get(key), how, [...path, key]),
   );
   if (!Array.isArray(before)) return edits;
   const order = { path: [...path, ORDER], before: JSON.stringify(keys) };
   const staying = keys.filter((key) => next.has(key));
-  if (staying.length < keys.length) edits.push({ ...order, isHint: true });
+  // A certificate returns ahead of its replacement, so that one that was added since does not become the default.
+  const hinted = isNames ? JSON.stringify([...new Set([...keys, ...next.keys()])]) : order.before;
+  if (staying.length < keys.length) edits.push({ ...order, before: hinted, isHint: true });
   const stayingNow = [...next.keys()].filter((key) => previous.has(key));
   return isSame(staying, stayingNow) ? edits : [...edits, order];
 }
@@ -52,7 +76,20 @@ export function revertEdits<T>(current: T, edits: readonly Edit[], depth = 0): T
   const whole = edits.find(({ path }) => path.length === depth);
   const value = whole === undefined ? current : ((whole.before && JSON.parse(whole.before)) as T);
   const inner = whole === undefined ? edits : edits.slice(0, edits.indexOf(whole));
-  const present = inner[0] === undefined ? null : childrenOf(value, inner[0].path[depth - 1]);
+  const isListenerHint = ({ path, isHint }: Edit): boolean =>
+    isHint === true && [CREATED, REMOVED].includes(path[depth] as string);
+  const hint = inner.find(isListenerHint);
+  if (hint === undefined) return revertChildren(value, inner, depth);
+  if (value === undefined && inner.every(({ isHint }) => isHint)) return value;
+  const others = inner.filter((edit) => !isListenerHint(edit));
+  const listener = revertChildren(value ?? (JSON.parse(hint.before as string) as T), others, depth);
+  return (hint.path[depth] === CREATED && JSON.stringify(listener) === hint.before ? undefined : listener) as T;
+}
+
+function revertChildren<T>(value: T, inner: readonly Edit[], depth: number): T {
+  const parent = inner[0]?.path.slice(0, depth);
+  if (parent === undefined) return value;
+  const present = isCertificateList(parent) ? namesOf(value) : childrenOf(value, parent.at(-1));
   if (present === null) return value;
   const children = new Map(present);
   let order = new Set(present.keys());

@@ -7,15 +7,16 @@ import type { GuardSettings } from '@flotilla/shared/schema';
 import type { Context } from '../../../state/context.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
 import { type Change as Command, isEmptyPlan, type PlannedOk } from '../../configuration/state/index.ts';
-import { type Edit, overlapWith, revertEdits } from './edits.ts';
+import { CREATED, type Edit, overlapWith, REMOVED, revertEdits } from './edits.ts';
 import { activeGuards, startGuard, storeEnded } from './lifecycle.ts';
 import { documentWith, isReverted, ownedEdits, remainingAfter, tracksEdits, withPaths } from './owned-edits.ts';
 import { planEdits } from './plan-edits.ts';
+import { bySites, listenerRemovals, routesOfTakenHosts, sharesListeners, withHints } from './shared-listeners.ts';
 import type { ChangeRow, GuardRow, PublicRows } from './tables.ts';
 
 /** Called right before a change is committed. Returns why it must be refused, or null. */
 export function admitChange(context: Context, planned: PlannedOk, command: Command): string | null {
-  const { state, index } = context;
+  const { state } = context;
   const guard = 'guard' in command ? command.guard : undefined;
   if (!tracksEdits(state)) return guard === undefined ? null : startGuard(context, planned, guard);
   const isGuarded = (guard?.watchMs ?? guard?.confirmWithinMs) !== undefined;
@@ -23,16 +24,39 @@ export function admitChange(context: Context, planned: PlannedOk, command: Comma
   context.changes.beforeLongStep();
   let document: Config | undefined;
   const readDocument = (): Config => (document ??= documentWith(state, planned.plan));
-  const change = { readDocument, edits: planEdits(state, planned.plan, index) };
-  if (guard !== undefined && isGuarded) return takeOver(context, planned, guard, change);
-  accept(context, change, command.type === 'config.rollback' ? command.revision : Infinity);
+  const change = { readDocument, ...editsOf(context, planned, command.type === 'delta') };
+  if (guard !== undefined && isGuarded) {
+    const obstacle = takeOver(context, planned, guard, change);
+    if (obstacle !== null) return obstacle;
+  } else accept(context, change, command.type === 'config.rollback' ? command.revision : Infinity);
+  announceRemovals(context, change.edits);
   return null;
+}
+
+function editsOf({ state, index }: Context, { plan }: PlannedOk, isOfApps: boolean): Omit<Change, 'readDocument'> {
+  const whole = planEdits(state, plan, index);
+  if (!sharesListeners(state)) return { edits: whole, written: whole };
+  const guarded = Array.from(state.guardedChanges.entries()).flatMap(([, { edits = [] }]) => edits);
+  const edits = withHints(bySites(state, plan, whole, guarded), CREATED, guarded);
+  // An app removes a listener only to clean up after itself.
+  const implied = isOfApps ? routesOfTakenHosts(state, edits, guarded) : listenerRemovals(whole, guarded);
+  return { edits, written: [...edits, ...implied] };
+}
+
+/** A guard that has removed routes from a listener must be able to create it again after its last site has left. */
+function announceRemovals({ state }: Context, later: readonly Edit[]): void {
+  for (const [key, change] of [...state.guardedChanges.entries()]) {
+    const edits = change.edits && withHints(change.edits, REMOVED, later);
+    if (edits !== undefined && edits !== change.edits) state.guardedChanges.set(key, { ...change, edits });
+  }
 }
 
 interface Change {
   /** Returns the configuration after the change. That takes long, and is needed only if guards overlap. */
   readonly readDocument: () => Config;
   readonly edits: readonly Edit[];
+  /** The edits, and further values that the change takes from earlier guards. */
+  readonly written: readonly Edit[];
 }
 
 /** Spares the frequent changes of weights the search for their edits. */
@@ -44,9 +68,9 @@ function mayOverlap({ guardedChanges }: ReadonlyState, planned: PlannedOk): bool
   return [...guardedChanges.entries()].some(([, { after }]) => keys.some((key) => after.backends?.[key]));
 }
 
-function accept(context: Context, { readDocument, edits }: Change, rollbackRevision: number): void {
+function accept(context: Context, { readDocument, written }: Change, rollbackRevision: number): void {
   const { state, index } = context;
-  const [overlap, remainingOf] = [overlapWith(edits), remainingAfter(edits)];
+  const [overlap, remainingOf] = [overlapWith(written), remainingAfter(written)];
   for (const row of activeGuards(state)) {
     const owned = ownedEdits(state, row.revision);
     if (owned.every((edit) => overlap(edit) === 'none')) continue;
@@ -92,9 +116,10 @@ export const stillGuarded = ({ revision, shift }: GuardRow): string =>
   `${shift === null ? 'a guarded change' : `the shift to ${shift.to}`} is still running on the same routes or pools; ` +
   `wait for it with "flotilla guards ${revision} --wait", or undo it with "flotilla abort ${revision}"`;
 
-function takeOver(context: Context, planned: PlannedOk, guard: GuardSettings, { readDocument, edits }: Change) {
+function takeOver(context: Context, planned: PlannedOk, guard: GuardSettings, later: Change) {
+  const { readDocument, edits, written } = later;
   const { state, index } = context;
-  const earlier = overlappingGuards(state, edits);
+  const earlier = overlappingGuards(state, written);
   const running = earlier.find(({ shift }) => shift !== null);
   if (running !== undefined) return stillGuarded(running);
   const settings = Object.assign({}, ...earlier.map(pendingSettings), guard) as GuardSettings;

@@ -27,7 +27,7 @@ export function ownedEdits(state: ReadonlyState, revision: number): readonly Edi
     }),
   );
   const withoutKeys = (document: Config) => ({ ...document, certificates: [], secrets: [] });
-  const between = (a: Config, b: Config): Edit[] => findEdits(withoutKeys(a), withoutKeys(b), revision);
+  const between = (a: Config, b: Config): Edit[] => findEdits(withoutKeys(a), withoutKeys(b), { revision });
   const own = between(documentWith(state, change.before), after);
   return [...remainingAfter(between(after, documentWith(state)))(own), ...keys];
 }
@@ -56,7 +56,7 @@ export function withPreviousKey({ history }: ReadonlyState, edit: Edit): Edit {
 export function isReverted(state: ReadonlyState, document: Config, edits: readonly Edit[]): boolean {
   const complete = edits.map((edit) => withPreviousKey(state, edit));
   if (complete.some(({ revision, before }) => revision !== undefined && before === undefined)) return false;
-  return findEdits(document, revertEdits(document, complete), 0).length === 0;
+  return findEdits(document, revertEdits(document, complete), { revision: 0 }).length === 0;
 }
 
 /** Appends the paths of edits to a bounded list. */

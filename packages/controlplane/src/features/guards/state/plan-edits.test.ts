@@ -41,7 +41,7 @@ it('finds the same edits from a plan as from the whole documents', () => {
       } as const;
       const { plan } = planConfigCommand(state, command) as PlannedOk;
       const edits = planEdits(state, plan, 1);
-      expect(edits).toEqual(findEdits(documentWith(state), documentWith(state, plan), 1));
+      expect(edits).toEqual(findEdits(documentWith(state), documentWith(state, plan), { revision: 1 }));
       for (const { path } of edits) seen.add(path.at(-1)!.replace(/.*#/, '#'));
       log.run(command);
     }

@@ -4,13 +4,15 @@ import { clusterLevel } from '../../../state/feature-level.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
 import { type ConfigPlan, ownerOf, readPlannedParts } from '../../configuration/state/index.ts';
 import { type Edit, findEdits, ORDER } from './edits.ts';
+import { sharesListeners } from './shared-listeners.ts';
 
 type Routes = StoredListener['routes'];
 
 export function planEdits(state: ReadonlyState, plan: ConfigPlan, revision: number): Edit[] {
+  const how = { revision, splitsCertificates: sharesListeners(state) };
   const between = (before: ConfigPlan['listeners'], after: ConfigPlan['listeners']): Edit[] => {
     const read = (overlay: Partial<ConfigPlan>) => readPlannedParts(state, plan, overlay, clusterLevel(state));
-    return findEdits(read({ listeners: before }), read({ ...plan, listeners: after }), revision);
+    return findEdits(read({ listeners: before }), read({ ...plan, listeners: after }), how);
   };
   const before: ConfigPlan['listeners'] = {};
   const after = { ...plan.listeners };

@@ -1,4 +1,5 @@
 /** Tests that a guard watches the routes which get other requests although they have not changed themselves. */
+import { CERTIFICATE_ONE } from '@flotilla/shared/testing';
 import { expect, it } from 'vitest';
 import { TestLog } from '../../../state-machine/testing/log.ts';
 import { scopeOf } from './scope.ts';
@@ -23,4 +24,22 @@ it.each([
   };
   const { routes } = scopeOf(log.state, { before: write(before), after: write(after), certificates: [], secrets: [] });
   expect(Array.from(routes.values(), ({ label }) => label.split(' ')[1]).join('')).toBe(affected);
+});
+
+it.each([
+  [9, 'b'],
+  [8, 'ab'],
+])('at level %i, a new site with a certificate affects the handshakes, and the routes %s', (level, affected) => {
+  const log = new TestLog(level);
+  log.join('n1');
+  const write = (...names: string[]) => {
+    const routes = names.map((name) => ({ name, match: { host: name }, pool: 'api' }));
+    const listeners = [{ name: 'web', port: 443, protocol: 'https', tls: { certificates: names }, routes }];
+    const certificates = names.map((name) => ({ name, ...CERTIFICATE_ONE }));
+    log.run({ type: 'config.replace', document: { listeners, certificates, pools: [{ name: 'api' }] } });
+    return { listeners: { web: log.state.listeners.get('web')! } };
+  };
+  const scope = scopeOf(log.state, { before: write('a'), after: write('a', 'b'), certificates: ['b'], secrets: [] });
+  expect(Array.from(scope.routes.values(), ({ label }) => label.split(' ')[1]).join('')).toBe(affected);
+  expect(scope.listeners.get('web')?.isChanged).toBe(true);
 });

@@ -128,7 +128,9 @@ function addListener(
     scope.changedPools.size + change.secrets.length > 0 &&
     (poolsOf(route).some((name) => scope.changedPools.has(name)) || usesChanged(route.filters));
   const isEdited = !isSame({ ...previous, routes: [] }, { ...listener, routes: [] });
-  const isWhole = isEdited || usesChanged(listener.filters);
+  // The certificate of one site can break handshakes, but not the requests of the others.
+  const hasNewSettings = level >= LEVEL_OF.siteGuards ? !isSame(settingsOf(previous), settingsOf(listener)) : isEdited;
+  const isWhole = hasNewSettings || usesChanged(listener.filters);
   const { tls, name } = listener;
   const hasNewCertificate =
     tls !== null && change.certificates.some((used) => tls.certificates.includes(used) || tls.clientCa === used);
@@ -177,6 +179,13 @@ function addListener(
     notFound,
   });
 }
+
+const settingsOf = (listener: StoredListener | undefined) =>
+  listener && {
+    ...listener,
+    routes: [],
+    tls: listener.tls && { ...listener.tls, certificates: [], certificateByName: undefined },
+  };
 
 /** Returns the routes that may share requests with a changed one, or null if all routes must be compared. */
 function nearChange(before: readonly Route[], after: readonly Route[], isAffected: (route: Route) => boolean) {

@@ -88,7 +88,8 @@ const repeatedStep = (shift: ShiftRow, { steps }: GuardShift): ShiftRow => ({
 function withEdits({ state, index }: Context, shift: ShiftRow, resumed: ShiftRow | undefined): ShiftRow {
   const current = documentWith(state);
   const start = resumed?.edits === undefined ? current : beforeShift(current, shift.to, resumed.edits);
-  const editsAt = (percent: number) => findEdits(start, shiftedDocument(start, { ...shift, percent }), index);
+  const editsAt = (percent: number) =>
+    findEdits(start, shiftedDocument(start, { ...shift, percent }), { revision: index });
   // If only the last step is left, the smallest share stands for the earlier ones, which wrote the split.
   const first = resumed !== undefined && shift.percent === WHOLE_PERCENT ? 1 : shift.percent;
   return { ...shift, edits: [first, WHOLE_PERCENT].flatMap(editsAt) };

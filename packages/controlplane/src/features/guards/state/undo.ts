@@ -17,6 +17,7 @@ import { type Edit, isKeyItem, revertEdits } from './edits.ts';
 import { endGuard, GUARD_AUTHOR, storeEnded } from './lifecycle.ts';
 import { KEPT_PATHS_MAX_COUNT } from './limits.ts';
 import { documentWith, ownedEdits, tracksEdits, withPaths, withPreviousKey } from './owned-edits.ts';
+import { lastCertificates, sharesListeners, withHostsPlaced, withoutEmptyListeners } from './shared-listeners.ts';
 import type { GuardRow } from './tables.ts';
 import { type PlannedUndo, planUndoAtLevel6 } from './undo-level-6.ts';
 import { whyWorse } from './undo-outcome.ts';
@@ -72,16 +73,21 @@ function coveredRevisions(state: ReadonlyState, revision: number): number[] {
 
 function planUndo(state: ReadonlyState, row: GuardRow, cause: Cause): Undo {
   const current = documentWith(state);
-  const owned = ownedEdits(state, row.revision).map((edit) => withPreviousKey(state, edit));
+  const isShared = sharesListeners(state);
+  const stored = ownedEdits(state, row.revision).map((edit) => withPreviousKey(state, edit));
+  const owned = isShared ? withoutEmptyListeners(state, current, stored) : stored;
+  const unpinned = owned.filter(({ isPinned }) => !isPinned);
+  const needed = new Set(isShared ? lastCertificates(current, revertEdits(current, unpinned), owned) : []);
   const isHarm = cause !== 'aborted' && cause !== 'unconfirmed';
   // A server certificate can break only handshakes, and its predecessor may be about to expire.
   const isInnocent = (edit: Edit): boolean => isHarm && cause !== 'connections' && isRenewal(current, edit);
   const isSuspect = owned.every(isInnocent) ? () => true : (edit: Edit) => !isInnocent(edit);
   const attempt = (keepsAdded: boolean) => {
     const { edits = [], kept = [] } = Object.groupBy(owned, (edit) =>
-      edit.isPinned || !isSuspect(edit) || (keepsAdded && isAddedResource(edit)) ? 'kept' : 'edits',
+      edit.isPinned || needed.has(edit) || !isSuspect(edit) || (keepsAdded && isAddedResource(edit)) ? 'kept' : 'edits',
     );
-    const document = withExplicitDefaults(state, revertEdits(current, edits));
+    const reverted = revertEdits(current, edits);
+    const document = withExplicitDefaults(state, isShared ? withHostsPlaced(current, reverted, edits) : reverted);
     return { edits, kept, planned: planConfigCommand(state, { v: 1, type: 'config.replace', document }) };
   };
   const complete = attempt(false);
@@ -96,7 +102,7 @@ function planUndo(state: ReadonlyState, row: GuardRow, cause: Cause): Undo {
     ['4xx', 'connections'].includes(cause) || access.length === edits.filter((e) => !e.isHint).length;
   if (isHarm && row.settings.isDefault === true && access.length > 0 && isRevocation)
     return { ...undo, objection: `the default guard does not give access back: ${reopened.join(', ')}` };
-  const isPartial = isHarm && kept.some((edit) => isSuspect(edit) && !isAddedResource(edit));
+  const isPartial = isHarm && kept.some((edit) => isSuspect(edit) && !isAddedResource(edit) && !needed.has(edit));
   return { ...undo, objection: whyWorse(state, current, undone, row.revision), reopened, isPartial };
 }
 
