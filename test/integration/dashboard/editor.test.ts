@@ -13,7 +13,7 @@ const routesOf = (count: number) =>
   Array.from({ length: count }, (_, index) => ({ match: { host: `site-${index}.example` }, pool: 'api' }));
 const documentWith = (routes: readonly object[]) => ({
   listeners: [{ name: 'web', port: 8080, protocol: 'http', routes }],
-  pools: [{ name: 'api', health, backends }],
+  pools: [{ name: 'api', health, upstream: { tls: { clientCertificate: 'shop' } }, backends }],
   certificates: [{ name: 'shop', ...CERTIFICATE_ONE }],
   secrets: [{ name: 'token', value: 'the first value' }],
 });
