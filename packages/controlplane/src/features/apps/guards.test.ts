@@ -53,6 +53,18 @@ it.each(['first', 'last'])('undoes the deletions of all apps, beginning with the
   expect(['shop', 'blog'].map((name) => log.describe(name).isEdited)).toEqual([false, false]);
 });
 
+it.each(['http', 'name', 'old'])(
+  'leaves a guard alone whose values merely contain the name of app %s',
+  async (name) => {
+    const routes = [{ name: 'old', match: { pathPrefix: '/old' }, respond: { status: 410 } }];
+    log.apply([{ ...shop, routes }, await secure(name)]);
+    const changes = [log.delete('shop', GUARD), log.delete(name, GUARD)];
+    abort(changes[1]!);
+    expect(log.names).toEqual([name]);
+    abort(changes[0]!);
+  },
+);
+
 it('removes an HTTPS listener that only the undone app still uses', () => {
   log.apply(shop);
   const change = log.apply(blog, GUARD);

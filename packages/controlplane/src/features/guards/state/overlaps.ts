@@ -9,6 +9,7 @@ import type { ReadonlyState } from '../../../state/state.ts';
 import { type Change as Command, isEmptyPlan, type PlannedOk } from '../../configuration/state/index.ts';
 import { CREATED, type Edit, overlapWith, REMOVED, revertEdits } from './edits.ts';
 import { activeGuards, startGuard, storeEnded } from './lifecycle.ts';
+import { refersTo } from './needed-items.ts';
 import { documentWith, isReverted, ownedEdits, remainingAfter, tracksEdits, withPaths } from './owned-edits.ts';
 import { planEdits } from './plan-edits.ts';
 import { bySites, listenerRemovals, routesOfTakenHosts, sharesListeners, withHints } from './shared-listeners.ts';
@@ -101,12 +102,15 @@ function revisionBefore(state: ReadonlyState, { revision, previousRevision }: Gu
 /** Returns the guards that own a value which the edits write, or whose undo needs a resource which they remove. */
 export function overlappingGuards(state: ReadonlyState, edits: readonly Edit[]): GuardRow[] {
   const overlap = overlapWith(edits);
-  const removed = edits.flatMap(({ path, before }) =>
-    path.length === 2 && path[0] === 'pools' && before !== undefined ? JSON.stringify(path[1]) : [],
+  const items = edits.filter(
+    ({ path, before, revision }) =>
+      revision !== undefined || (path.length === 2 && path[0] === 'pools' && before !== undefined),
   );
-  const keys = edits.flatMap(({ path, revision }) => (revision === undefined ? [] : JSON.stringify(path[1])));
-  const names = [...removed, ...keys];
-  const isNeeded = ({ before, isHint }: Edit): boolean => !isHint && names.some((name) => before?.includes(name));
+  // Below level 9, any text that equals the name counts as a reference.
+  const needs: typeof refersTo = sharesListeners(state)
+    ? refersTo
+    : ({ before }, [, name]) => before?.includes(JSON.stringify(name)) === true;
+  const isNeeded = (edit: Edit): boolean => !edit.isHint && items.some(({ path }) => needs(edit, path));
   return activeGuards(state).filter(({ revision }) =>
     ownedEdits(state, revision).some((edit) => overlap(edit) !== 'none' || isNeeded(edit)),
   );
