@@ -2,6 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { CERTIFICATE_ONE, CERTIFICATE_TWO } from '@flotilla/shared/testing';
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
 import { Cluster, WEB_PORT } from '../harness/cluster.ts';
 import { flotilla } from '../harness/process.ts';
@@ -125,6 +126,21 @@ it('applies a push of several commits from a shallow clone, but not a skipped on
   await expectApply(['--merge', skipped], 'ade', /--unshallow/);
 });
 
+it('tells a stale branch from the applied one although the pipeline has detached HEAD', async () => {
+  async function applyDetached(branch: string) {
+    const clone = shallowClone();
+    gitIn(dirname(clone), 'checkout', '--detach');
+    const env = { FLOTILLA_SERVER: cluster.node('n1').api, CI_COMMIT_BRANCH: branch };
+    return [(await flotilla(['apply', '--yes', '--wait', 'commit', '--merge', clone], { env })).code, await pools()];
+  }
+  commit('a');
+  commit('ab');
+  expect(await applyDetached('main')).toEqual([0, 'ab']);
+  gitIn(dirname(file), 'checkout', '-b', 'topic', 'HEAD~');
+  commit('at');
+  expect(await applyDetached('topic')).toEqual([1, 'ab']);
+});
+
 it('asks the repository of the working directory whether a piped commit is outdated', async () => {
   commit('ab');
   const old = { id: String(gitIn(dirname(file), 'rev-parse', 'HEAD')).trim(), input: readFileSync(file, 'utf8') };
@@ -219,6 +235,30 @@ it('refuses to keep a secret that a file without a revision has adopted and then
   await expectApply([file], 'a', /secrets\.users: another file[^]*--overwrite/);
   await expectApply(['--overwrite', file], 'a');
   expect((await call('PUT', '/v1/config?dryRun=true', documentOf('a', withUsers('alice')))).changed).toBe(false);
+});
+
+it('refuses to keep a certificate and a drain that a file without a revision has adopted and then reverts', async () => {
+  comment = '';
+  const [old, renewed] = [CERTIFICATE_ONE, CERTIFICATE_TWO].map((pems) => ({ certificates: [{ name: 'c', ...pems }] }));
+  await call('PUT', '/v1/config', documentOf('a', old));
+  await call('PUT', '/v1/certificates/c', CERTIFICATE_TWO);
+  await drain();
+  write('a', old);
+  expect(await expectApply([file], 'a')).toContain('Keeping');
+  const drained = documentOf('a').pools.map((pool) => ({
+    ...pool,
+    backends: [{ ...pool.backends[0], state: 'draining' }],
+  }));
+  const adopting = { ...renewed, pools: drained };
+  const adopted = async () => (await call('PUT', '/v1/config?dryRun=true&keep=certificates,states', adopting)).adopted;
+  expect(await adopted()).toEqual(['certificates.c', 'pools.a.backends.b1.state']);
+  write('a', adopting);
+  await expectApply([file], 'a');
+  expect(await adopted()).toEqual([]);
+  write('a', old);
+  await expectApply([file], 'a', /certificates\.c: another file[^]*b1\.state: another file/);
+  await expectApply(['--overwrite', file], 'a');
+  expect((await call('PUT', '/v1/config?dryRun=true', documentOf('a', old))).changed).toBe(false);
 });
 
 it('leaves an app alone without --merge, also once the file drops it, and deletes it only with --exact', async () => {

@@ -53,7 +53,9 @@ export function visibleCommits(file: string): string[] {
 /** Identifies the checked-out branch across clones. CI systems put a new token into the URL for each job, so that is left out. */
 export function branchOf(file: string): { id: string; committedAt: number } {
   const url = git(file, 'config', 'remote.origin.url')?.replace(/\/\/[^/]*@/, '//');
-  const name = git(file, 'symbolic-ref', '--quiet', 'HEAD');
+  // GitLab and Jenkins detach HEAD. Without the name, a stale branch would pass for the successor of the one that was applied.
+  const { CI_COMMIT_BRANCH, GIT_BRANCH } = process.env;
+  const name = git(file, 'symbolic-ref', '--quiet', 'HEAD') ?? CI_COMMIT_BRANCH ?? GIT_BRANCH;
   const seconds = Number(git(file, 'log', '--max-count=1', '--no-show-signature', '--format=%ct'));
   return { id: hash('sha256', JSON.stringify([url, name])), committedAt: seconds * 1_000 };
 }

@@ -111,7 +111,7 @@ export const DryRunSchema = object({
     strings('Those of `kept` that another document has set, so this one may be meant to revert them.'),
   ),
   adopted: optional(
-    strings('Secrets for which this is the first document to have the value that an operator has set.'),
+    strings('Secrets, certificates and states for which this is the first document to have what an operator has set.'),
   ),
   conflicts: optional(strings('Secrets that both the document and another user have changed since `base` or `input`.')),
 });

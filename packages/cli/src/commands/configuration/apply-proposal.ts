@@ -86,7 +86,7 @@ const inputQuery = ({ input }: Proposal): string => (input === undefined ? '' : 
 
 /**
  * Returns how the cluster is to store the file, or null if it is not stored. A file without a revision is stored only if it
- * adopts a secret that an operator has set. Otherwise, its revert would look like a file from before that change.
+ * adopts a value that an operator has set. Otherwise, its revert would look like a file from before that change.
  */
 export const identityOf = ({ fileBase }: Proposal, { adopted = [] }: DryRunResponse): FileBase['identity'] =>
   fileBase?.identity ?? (adopted.length > 0 ? { saved: NO_ORIGIN } : null);

@@ -2,8 +2,9 @@
  * Determines which certificates, secrets and backend states the author of a document meant to change. See
  * `state/keep-current.ts`.
  */
-import { type AppliedInput, type Config, LEVEL_OF, type SecretConfig } from '@flotilla/shared';
+import { type AppliedInput, type Config, isObject, LEVEL_OF, type SecretConfig } from '@flotilla/shared';
 import { certificateDigest, certificateFacts } from '@flotilla/shared/runtime';
+import { KEPT_KEY } from '@flotilla/shared/schema';
 import type { Keyring } from '../../secrets/keyring.ts';
 import { backendKey, clusterLevel, type ReadonlyState } from '../../state-machine/index.ts';
 import type { HistoryRow, UndoRow } from '../../state/rows.ts';
@@ -65,44 +66,93 @@ export function intentOf(state: ReadonlyState, base: number | undefined, keyring
  * document last changed or adopted it. A document with any other value may be an older file, but may also revert that change.
  */
 export function withoutDoubt(state: ReadonlyState, intent: Intent, keyring: Keyring): Intent {
-  const history = readHistory(state);
-  const isDoubtful = ({ changes }: Past, wanted: Value): boolean => {
+  const current = currentValues(state, keyring);
+  const isDoubtful = ({ past: { changes }, isAdopted }: CurrentValue, wanted: Value): boolean => {
     const at = changes.findIndex(({ action }) => action === 'config.replace');
-    return at >= 0 && !changes.slice(0, at).some(({ before }) => before === wanted);
+    return (at >= 0 && !changes.slice(0, at).some(({ before }) => before === wanted)) || isAdopted();
   };
   return {
     changesCertificate: (given) =>
       intent.changesCertificate(given) ||
       (given.certPem !== state.certificates.get(given.name)?.certPem &&
-        isDoubtful(certificatePast(state, history, given.name), given.certPem)),
+        isDoubtful(current.certificate(given.name), given.certPem)),
     changesState: (pool, id, wanted) =>
-      intent.changesState(pool, id, wanted) || isDoubtful(statePast(state, history, backendKey(pool, id)), wanted),
-    changesSecret(given) {
-      if (intent.changesSecret(given)) return true;
-      const past = secretPast(state, history, given.name, keyring);
-      return isDoubtful(past, textOf(given, keyring)) || isAdopted(state, given.name, past, keyring);
+      intent.changesState(pool, id, wanted) || isDoubtful(current.backendState(pool, id), wanted),
+    changesSecret: (given) =>
+      intent.changesSecret(given) || isDoubtful(current.secret(given.name), textOf(given, keyring)),
+  };
+}
+
+interface CurrentValue {
+  readonly past: Past;
+  /** Whether a stored input has had the value. Adopting a value changes nothing, so the history lacks it. */
+  readonly isAdopted: () => boolean;
+}
+
+function currentValues(state: ReadonlyState, keyring: Keyring) {
+  const history = readHistory(state);
+  const inputs = Array.from(state.inputs.entries(), ([, input]) => input).filter(({ isUndone }) => !isUndone);
+  const valueOf = (past: Past, hasValue: (input: Input) => boolean): CurrentValue => ({
+    past,
+    isAdopted: () =>
+      inputs.some((input) => input.result.revision >= (past.changes[0]?.revision ?? 0) && hasValue(input)),
+  });
+  const unpacked = new Map<Input, PartialIntent>();
+  // Unpacking takes long, so it is limited to the inputs without a revision, which are stored for this purpose.
+  const agrees = (differs: (edits: PartialIntent) => boolean) => (input: Input) =>
+    input.file.saved.revision === 0 && !differs(unpacked.getOrInsertComputed(input, () => editsOf(unpackInput(input))));
+  return {
+    secret(name: string): CurrentValue {
+      const text = textOf(state.secrets.get(name), keyring);
+      const isCurrent = (secret: SecretConfig): boolean => secret.name === name && textOf(secret, keyring) === text;
+      return valueOf(secretPast(state, history, name, keyring), ({ secrets }) => secrets.some(isCurrent));
+    },
+    certificate(name: string): CurrentValue {
+      const pem = state.certificates.get(name)?.certPem ?? '';
+      const hasValue = agrees((edits) => edits.changesCertificate({ name, certPem: certificateDigest(pem) }));
+      return valueOf(certificatePast(state, history, name), hasValue);
+    },
+    backendState(pool: string, id: string): CurrentValue {
+      const value = state.backends.get(backendKey(pool, id))?.config.state ?? 'enabled';
+      const hasValue = agrees((edits) => edits.changesState(pool, id, value));
+      // A file that says nothing about a backend has not adopted the default.
+      return valueOf(
+        statePast(state, history, backendKey(pool, id)),
+        (input) => value !== 'enabled' && hasValue(input),
+      );
     },
   };
 }
 
-/** Whether a stored input has had the secret's current value. Adopting a value changes nothing, so the history lacks it. */
-function isAdopted(state: ReadonlyState, name: string, { changes: [last] }: Past, keyring: Keyring): boolean {
-  const current = textOf(state.secrets.get(name), keyring);
-  const hasValue = (secret: SecretConfig): boolean => secret.name === name && textOf(secret, keyring) === current;
-  return [...state.inputs.entries()].some(
-    ([, { result, isUndone, secrets }]) =>
-      !isUndone && result.revision >= (last?.revision ?? 0) && secrets.some(hasValue),
-  );
+/** Returns the paths of the values for which a document must be stored as an input, so that their revert is noticed. */
+function adoptedValues(state: ReadonlyState, document: unknown, keyring: Keyring): string[] {
+  if (clusterLevel(state) < LEVEL_OF.storedInputs) return [];
+  const current = currentValues(state, keyring);
+  const adopted: string[] = [];
+  const consider = (path: string, { past: { changes }, isAdopted }: CurrentValue): void => {
+    if (changes[0] !== undefined && changes[0].action !== 'config.replace' && !isAdopted()) adopted.push(path);
+  };
+  for (const { name, certPem } of itemsOf(document, 'certificates'))
+    if (typeof name === 'string' && certPem && certPem === state.certificates.get(name)?.certPem)
+      consider(`certificates.${name}`, current.certificate(name));
+  for (const { name, value } of itemsOf(document, 'secrets')) {
+    if (typeof name !== 'string' || typeof value !== 'string' || value === KEPT_KEY) continue;
+    const text = textOf({ name, value }, keyring);
+    if (text !== null && text === textOf(state.secrets.get(name), keyring))
+      consider(`secrets.${name}`, current.secret(name));
+  }
+  for (const pool of itemsOf(document, 'pools'))
+    for (const { id, state: wanted = 'enabled' } of itemsOf(pool, 'backends')) {
+      const [name, backend] = [String(pool['name']), String(id)];
+      if (wanted !== 'enabled' && wanted === state.backends.get(backendKey(name, backend))?.config.state)
+        consider(`pools.${name}.backends.${backend}.state`, current.backendState(name, backend));
+    }
+  return adopted;
 }
 
-/** Whether a document with this secret must be stored as an input, so that a later revert of the value is noticed. */
-function adopts(state: ReadonlyState, given: SecretConfig, keyring: Keyring): boolean {
-  const wanted = textOf(given, keyring);
-  if (clusterLevel(state) < LEVEL_OF.storedInputs || wanted === null) return false;
-  if (wanted !== textOf(state.secrets.get(given.name), keyring)) return false;
-  const past = secretPast(state, readHistory(state), given.name, keyring);
-  const [last] = past.changes;
-  return last !== undefined && last.action !== 'config.replace' && !isAdopted(state, given.name, past, keyring);
+function itemsOf(owner: unknown, field: string): Readonly<Record<string, unknown>>[] {
+  const list = isObject(owner) ? owner[field] : undefined;
+  return Array.isArray(list) ? list.filter(isObject) : [];
 }
 
 /** Returns the paths of the values about which a dry run with `keep` cannot decide alone. */
@@ -113,10 +163,9 @@ export function disputedValues(
   keyring: Keyring,
 ): { doubtful: string[]; conflicts: string[]; adopted: string[] } {
   const conflicts: string[] = [];
-  const adopted: string[] = [];
+  const adopted = adoptedValues(state, document, keyring);
   const changesSecret = (given: SecretConfig): boolean => {
     if (intent.contestsSecret(given)) conflicts.push(`secrets.${given.name}`);
-    if (adopts(state, given, keyring)) adopted.push(`secrets.${given.name}`);
     return intent.changesSecret(given);
   };
   const { kept } = keepCurrent(state, document, { keep, intent: { ...intent, changesSecret } });
