@@ -356,7 +356,7 @@ class Scenario {
 
 test('changes one site without changing the answers of any other, and makes an app equal to its file', async () => {
   const seen = new Set<string>();
-  for (const seed of seeds({ few: 3, many: 400, kept: [3, 9, 20, 52, 75, 98, 182] })) {
+  for (const seed of seeds({ few: 3, many: 400, kept: [3, 9, 20, 52, 75, 98, 182, 806_307_706] })) {
     const scenario = new Scenario(seed, seen);
     try {
       await scenario.applyCluster();

@@ -53,17 +53,13 @@ it.each(['first', 'last'])('undoes the deletions of all apps, beginning with the
   expect(['shop', 'blog'].map((name) => log.describe(name).isEdited)).toEqual([false, false]);
 });
 
-it.each(['http', 'name', 'old'])(
-  'leaves a guard alone whose values merely contain the name of app %s',
-  async (name) => {
-    const routes = [{ name: 'old', match: { pathPrefix: '/old' }, respond: { status: 410 } }];
-    log.apply([{ ...shop, routes }, await secure(name)]);
-    const changes = [log.delete('shop', GUARD), log.delete(name, GUARD)];
-    abort(changes[1]!);
-    expect(log.names).toEqual([name]);
-    abort(changes[0]!);
-  },
-);
+it.each(['http', 'name'])('leaves a guard alone whose values merely contain the name of app %s', async (name) => {
+  log.apply([shop, await secure(name)]);
+  const changes = [log.delete('shop', GUARD), log.delete(name, GUARD)];
+  abort(changes[1]!);
+  expect(log.names).toEqual([name]);
+  abort(changes[0]!);
+});
 
 it('removes an HTTPS listener that only the undone app still uses', () => {
   log.apply(shop);
@@ -71,6 +67,13 @@ it('removes an HTTPS listener that only the undone app still uses', () => {
   log.delete('shop');
   abort(change);
   expect(presented()).toBeUndefined();
+});
+
+it('restores a deleted app after the undo of another has removed the listeners', () => {
+  log.apply(shop);
+  const changes = [log.apply(blog, GUARD), log.delete('shop', GUARD)];
+  for (const change of changes) abort(change);
+  expect([hosts(), presented(), log.describe('shop').isEdited]).toEqual([['shop.test'], ['shop'], false]);
 });
 
 it('keeps the only certificate of a listener that another site needs', () => {

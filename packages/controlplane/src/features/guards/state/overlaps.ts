@@ -7,12 +7,19 @@ import type { GuardSettings } from '@flotilla/shared/schema';
 import type { Context } from '../../../state/context.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
 import { type Change as Command, isEmptyPlan, type PlannedOk } from '../../configuration/state/index.ts';
-import { CREATED, type Edit, overlapWith, REMOVED, revertEdits } from './edits.ts';
+import { CREATED, type Edit, overlapWith, revertEdits } from './edits.ts';
 import { activeGuards, startGuard, storeEnded } from './lifecycle.ts';
 import { refersTo } from './needed-items.ts';
 import { documentWith, isReverted, ownedEdits, remainingAfter, tracksEdits, withPaths } from './owned-edits.ts';
 import { planEdits } from './plan-edits.ts';
-import { bySites, listenerRemovals, routesOfTakenHosts, sharesListeners, withHints } from './shared-listeners.ts';
+import {
+  announceRemovals,
+  bySites,
+  listenerRemovals,
+  routesOfTakenHosts,
+  sharesListeners,
+  withHints,
+} from './shared-listeners.ts';
 import type { ChangeRow, GuardRow, PublicRows } from './tables.ts';
 
 /** Called right before a change is committed. Returns why it must be refused, or null. */
@@ -42,14 +49,6 @@ function editsOf({ state, index }: Context, { plan }: PlannedOk, isOfApps: boole
   // An app removes a listener only to clean up after itself.
   const implied = isOfApps ? routesOfTakenHosts(state, edits, guarded) : listenerRemovals(whole, guarded);
   return { edits, written: [...edits, ...implied] };
-}
-
-/** A guard that has removed routes from a listener must be able to create it again after its last site has left. */
-function announceRemovals({ state }: Context, later: readonly Edit[]): void {
-  for (const [key, change] of [...state.guardedChanges.entries()]) {
-    const edits = change.edits && withHints(change.edits, REMOVED, later);
-    if (edits !== undefined && edits !== change.edits) state.guardedChanges.set(key, { ...change, edits });
-  }
 }
 
 interface Change {

@@ -4,6 +4,7 @@
  */
 import { type Config, isSame, itemsByKey, LEVEL_OF } from '@flotilla/shared';
 import { replaceRoutes, routesByHost, servesHttp, siteOf, widerHosts } from '@flotilla/shared/apps';
+import type { Context } from '../../../state/context.ts';
 import { clusterLevel } from '../../../state/feature-level.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
 import { type ConfigPlan, KINDS } from '../../configuration/state/index.ts';
@@ -62,6 +63,43 @@ export function withHints(edits: readonly Edit[], event: string, others: readonl
     if (own.some(({ isHint }) => !isHint) && own.every(({ path }) => path[2] !== event)) all.push(hint);
   }
   return all.length === edits.length ? edits : all;
+}
+
+/** A guard that has removed routes from a listener must be able to create it again after its last site has left. */
+export function announceRemovals({ state }: Context, later: readonly Edit[]): void {
+  for (const [key, change] of [...state.guardedChanges.entries()]) {
+    const edits = change.edits && withHints(change.edits, REMOVED, later);
+    if (edits !== undefined && edits !== change.edits) state.guardedChanges.set(key, { ...change, edits });
+  }
+}
+
+/** Returns the hints for the shared listeners that an undo removes. */
+export function removedListeners(state: ReadonlyState, current: Config, undone: Config): Edit[] {
+  return current.listeners
+    .filter(({ name }) => undone.listeners.every((listener) => listener.name !== name))
+    .flatMap((listener) => emptied(state, listener) ?? [])
+    .map((empty) => hintFor(REMOVED, empty));
+}
+
+/** If another site has brought a removed listener back under a new name, moves the edits to that one. */
+export function onReturnedListeners(state: ReadonlyState, current: Config, edits: readonly Edit[]): readonly Edit[] {
+  const returned = new Map<string | undefined, Listener>();
+  for (const { path, before } of edits.filter((edit) => edit.path[0] === 'listeners' && edit.path[2] === REMOVED)) {
+    const removed = JSON.parse(before as string) as Listener;
+    if (current.listeners.some(({ name }) => name === removed.name)) continue;
+    const empty = current.listeners
+      .filter(({ port }) => port === removed.port)
+      .map((listener) => emptied(state, listener))
+      .find((other) => other !== null && isSame({ ...other, name: removed.name }, removed));
+    if (empty) returned.set(path[1], empty);
+  }
+  return edits.map((edit) => {
+    const [list, name, field = '', ...rest] = edit.path;
+    const empty = list === 'listeners' && field !== '' ? returned.get(name) : undefined;
+    if (empty === undefined) return edit;
+    if ([CREATED, REMOVED].includes(field)) return hintFor(field, empty);
+    return { ...edit, path: ['listeners', empty.name, field, ...rest] };
+  });
 }
 
 /** Removing a listener ends all of its sites. That means nothing to a guard whose change had removed it before. */

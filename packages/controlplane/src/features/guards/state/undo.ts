@@ -17,7 +17,15 @@ import { type Edit, isKeyItem, revertEdits } from './edits.ts';
 import { endGuard, GUARD_AUTHOR, storeEnded } from './lifecycle.ts';
 import { KEPT_PATHS_MAX_COUNT } from './limits.ts';
 import { documentWith, ownedEdits, tracksEdits, withPaths, withPreviousKey } from './owned-edits.ts';
-import { lastCertificates, sharesListeners, withHostsPlaced, withoutEmptyListeners } from './shared-listeners.ts';
+import {
+  announceRemovals,
+  lastCertificates,
+  onReturnedListeners,
+  removedListeners,
+  sharesListeners,
+  withHostsPlaced,
+  withoutEmptyListeners,
+} from './shared-listeners.ts';
 import type { GuardRow } from './tables.ts';
 import { type PlannedUndo, planUndoAtLevel6 } from './undo-level-6.ts';
 import { whyWorse } from './undo-outcome.ts';
@@ -30,6 +38,8 @@ interface Undo extends PlannedUndo {
   readonly reopened?: readonly string[];
   /** Whether a value stays that may be the cause of the harm. */
   readonly isPartial?: boolean;
+  /** Hints for the shared listeners that the undo removes, which other guards may have to create again. */
+  readonly removals?: readonly Edit[];
 }
 
 export function undoChange(given: Context, row: GuardRow, cause: Cause, evidence: readonly string[]): void {
@@ -37,7 +47,7 @@ export function undoChange(given: Context, row: GuardRow, cause: Cause, evidence
   const context = { ...given, author, action: 'guard.undo' };
   context.changes.beforeLongStep();
   const undo: Undo = (tracksEdits(context.state) ? planUndo : planUndoAtLevel6)(context.state, row, cause);
-  const { planned, objection, reopened = [], isPartial = false } = undo;
+  const { planned, objection, reopened = [], isPartial = false, removals = [] } = undo;
   const ended = { ...row, cause, evidence, kept: undo.kept.slice(0, KEPT_PATHS_MAX_COUNT) };
   const reason = evidence[0] ?? cause;
   if (!planned.ok || isEmptyPlan(planned.plan) || objection) {
@@ -55,6 +65,7 @@ export function undoChange(given: Context, row: GuardRow, cause: Cause, evidence
   const summary = [`revision ${row.revision} undone: ${reason}`, ...remarks, planned.summary].join('; ');
   callHooks(context.state, 'beforeGuardUndo', context, coveredRevisions(context.state, row.revision));
   commitPlan(context, planned.plan, 'config', summary);
+  announceRemovals(context, removals);
   undoInputs(context.state, row.revision);
   storeEnded(context, {
     ...ended,
@@ -75,7 +86,7 @@ function planUndo(state: ReadonlyState, row: GuardRow, cause: Cause): Undo {
   const current = documentWith(state);
   const isShared = sharesListeners(state);
   const stored = ownedEdits(state, row.revision).map((edit) => withPreviousKey(state, edit));
-  const owned = isShared ? withoutEmptyListeners(state, current, stored) : stored;
+  const owned = isShared ? withoutEmptyListeners(state, current, onReturnedListeners(state, current, stored)) : stored;
   const unpinned = owned.filter(({ isPinned }) => !isPinned);
   const needed = new Set(isShared ? lastCertificates(current, revertEdits(current, unpinned), owned) : []);
   const isHarm = cause !== 'aborted' && cause !== 'unconfirmed';
@@ -103,7 +114,8 @@ function planUndo(state: ReadonlyState, row: GuardRow, cause: Cause): Undo {
   if (isHarm && row.settings.isDefault === true && access.length > 0 && isRevocation)
     return { ...undo, objection: `the default guard does not give access back: ${reopened.join(', ')}` };
   const isPartial = isHarm && kept.some((edit) => isSuspect(edit) && !isAddedResource(edit) && !needed.has(edit));
-  return { ...undo, objection: whyWorse(state, current, undone, row.revision), reopened, isPartial };
+  const removals = isShared ? removedListeners(state, current, undone) : [];
+  return { ...undo, objection: whyWorse(state, current, undone, row.revision), reopened, isPartial, removals };
 }
 
 /** A document that omits a kept setting leaves it as it is, so undoing its first use must name the default. */
