@@ -62,6 +62,8 @@ class Scenario {
   /** The apps that existed at each revision. */
   readonly #past = new Map<number, readonly string[]>();
   readonly #guards = new Map<string, OpenGuard>();
+  /** The apps that have taken or lost a name, which a rollback of the app can take again. */
+  readonly #rivals = new Set<string>();
 
   constructor(seed: number, seen: Set<string>) {
     this.#random = seededRandom(seed);
@@ -226,6 +228,7 @@ class Scenario {
     expect('hosts' in change, 'got the host of another app').toBe(false);
     const others = ALL_HOSTS.filter((name) => !HOSTS[app]!.includes(name));
     expect(answersFor(answersOf(this.log), others)).toEqual(answersFor(before, others));
+    if (!JSON.stringify(change).includes(`${app}-wide`)) this.#rivals.add(app).add(other);
     // The name was free. It is given back, so that its own author can use it later.
     this.log.must({ type: 'config.rollback', revision });
   }
@@ -312,6 +315,7 @@ class Scenario {
     const other = this.#pick(APPS.filter((name) => name !== app));
     // The names that a guarded change has given up are free, and taking them replaces it too.
     if (operation === 'trespass') this.undo(other);
+    if (this.#rivals.has(app)) for (const name of this.#rivals) this.undo(name);
     const before = answersOf(log);
     this.steps.push(`${operation} ${app}`);
     this.#past.set(log.state.meta.revision, log.names);
@@ -356,7 +360,7 @@ class Scenario {
 
 test('changes one site without changing the answers of any other, and makes an app equal to its file', async () => {
   const seen = new Set<string>();
-  for (const seed of seeds({ few: 3, many: 400, kept: [3, 9, 20, 52, 75, 98, 182, 806_307_706] })) {
+  for (const seed of seeds({ few: 3, many: 400, kept: [3, 9, 20, 52, 75, 98, 182, 806_307_706, 991_069_204] })) {
     const scenario = new Scenario(seed, seen);
     try {
       await scenario.applyCluster();
