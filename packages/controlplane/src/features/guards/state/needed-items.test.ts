@@ -1,3 +1,4 @@
+/** Tests which fields of a guarded value count as references. */
 import { expect, it } from 'vitest';
 import { refersTo } from './needed-items.ts';
 
