@@ -24,7 +24,7 @@ describe.skipIf(programs === null || !has('psql') || !has('setpriv') || !has('ha
 
   beforeAll(async () => {
     const [port = 0] = await freePorts(1);
-    server = await startPostgres(createPostgres(scratch), port);
+    server = await startPostgres(await createPostgres(scratch), port);
     proxies = await ProxyPair.start(scratch, { sql: { port, protocol: 'tcp' } });
   });
   afterAll(async () => {

@@ -1,6 +1,7 @@
 /** Creates and starts PostgreSQL servers. Their user `postgres` needs no password. */
-import { execFileSync } from 'node:child_process';
+import { execFile } from 'node:child_process';
 import { chmodSync } from 'node:fs';
+import { promisify } from 'node:util';
 import { waitFor } from '@flotilla/shared/testing';
 import { ExternalServer, postgresPrograms, type Scratch } from './tools.ts';
 
@@ -11,14 +12,15 @@ const unprivileged = (program: string): string[] => [
 ];
 
 /** Returns a new data directory: that of a primary, or of a standby for the server on `primaryPort`. */
-export function createPostgres({ directory }: Scratch, primaryPort?: number): string {
+export async function createPostgres({ directory }: Scratch, primaryPort?: number): Promise<string> {
   chmodSync(directory, 0o777);
   const data = `${directory}/${primaryPort === undefined ? 'primary' : 'standby'}`;
   const create =
     primaryPort === undefined
       ? [...unprivileged('initdb'), '-A', 'trust']
       : [...unprivileged('pg_basebackup'), '-R', '-c', 'fast', '-h', '127.0.0.1', '-p', `${primaryPort}`];
-  execFileSync('setpriv', [...create, '-U', 'postgres', '-N', '-D', data], { cwd: directory, stdio: 'pipe' });
+  // This takes seconds, in which backends that run in the test's own process must still respond to health checks.
+  await promisify(execFile)('setpriv', [...create, '-U', 'postgres', '-N', '-D', data], { cwd: directory });
   return data;
 }
 

@@ -108,13 +108,13 @@ export class Surroundings {
       site.resources.defer(() => database.end('SIGINT'));
       this.databases.push(database);
     };
-    const data = createPostgres(site.scratch);
+    const data = await createPostgres(site.scratch);
     const rules = ['host all,replication postgres samehost trust', 'host all flotilla samehost scram-sha-256'];
     writeFileSync(`${data}/pg_hba.conf`, rules.join('\n'));
     appendFileSync(`${data}/postgresql.conf`, settings);
     await start(data, 41);
     await this.sql(41, "create user flotilla password 'sesame'");
-    await start(createPostgres(site.scratch, site.port(41)), 42);
+    await start(await createPostgres(site.scratch, site.port(41)), 42);
     await site.shell(`echo sesame > password.txt; ${storePassword}`);
   }
 }
