@@ -30,7 +30,7 @@ const IDENTIFIED_BY: ReadonlyMap<string, string> = new Map([
   ['routes', 'match'],
 ]);
 
-/** The items of these lists take effect in their order. */
+/** The configuration fields whose lists are evaluated in order. A merge that would lose one side's order is a conflict. */
 const ORDERED = new Set(['routes', 'filters', 'steps', 'prefer']);
 
 export const isSame = (a: unknown, b: unknown): boolean => a === b || JSON.stringify(a) === JSON.stringify(b);

@@ -31,7 +31,7 @@ export interface AppBody {
 export class AppInput {
   /** Valid by themselves, and without short forms. */
   readonly apps: readonly App[];
-  /** The other files of a directory, which together are a cluster file. */
+  /** The files of the directory that are not apps, combined into one cluster configuration. Null if there are none. */
   readonly cluster: ConfigSource | null;
   readonly #sources: readonly ConfigSource[];
   /** Warnings about parts of the cluster that no file describes. */

@@ -20,7 +20,7 @@ export function serverNames(row: StoredCertificate | undefined): readonly string
 /** A wildcard in a certificate stands for exactly one label. */
 export const wildcardOf = (host: string): string => host.replace(/^[^.]+\./, '*.');
 
-/** Returns -1 unless the listener presents the certificate. */
+/** Returns the index of a certificate in the listener's `tls.certificates`, or -1 if it is not listed. */
 export function positionOn({ tls }: StoredListener, name: string): number {
   if (tls === null) return -1;
   const { certificates } = tls;

@@ -53,7 +53,7 @@ export interface Operation {
 
 export type AppResult = AppWriteResponse | AppDryRunResponse;
 
-/** Of the requests that change one app at the same time, one succeeds in each attempt. */
+/** Concurrent writes to one app conflict, and all but one must retry. This limit therefore allows 16 concurrent writers. */
 const ATTEMPTS_MAX_COUNT = 16;
 
 export async function submitApps(exchange: Exchange, { propose, usesDefaultGuard }: Operation): Promise<AppResult> {

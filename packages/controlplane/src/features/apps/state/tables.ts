@@ -1,7 +1,7 @@
 /** The replicated tables of apps. They record what was applied and who owns what; the resources are in the configuration. */
 import type { Table } from '../../../state/table.ts';
 
-/** What the node that received a change has computed. The state machine does not read the two texts. */
+/** One version of an app. The state machine stores its JSON without parsing it, so the format needs no feature level. */
 export interface VersionContent {
   /** The app as JSON, without private keys. */
   readonly app: string;

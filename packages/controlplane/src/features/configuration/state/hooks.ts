@@ -29,8 +29,9 @@ export interface ConfigurationHooks {
   readonly afterRollback?: (context: Context, revision: number) => void;
   /** Called right before a guard commits the plan that undoes these revisions. */
   readonly beforeGuardUndo?: (context: Context, revisions: readonly number[]) => void;
-  /** Returns a text that changes whenever an app does. */
+  /** Returns a digest of all apps, with which a command detects a concurrent change to any of them. */
   readonly digestOfApps?: (state: ReadonlyState) => string;
+  /** Returns the name of the app that owns the host, if any. */
   readonly appOfHost?: (state: ReadonlyState, host: string) => string | undefined;
   /** Called before the row of a pool is written, or removed if `next` is null. */
   readonly beforePoolChanges?: (context: Context, name: string, next: PoolRow | null) => void;
