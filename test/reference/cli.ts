@@ -1,5 +1,6 @@
 /** Generates the command-line reference from the `--help` output of every command. */
 import { runInThread } from '@flotilla/cli/testing';
+import { flagName, SETTING_KEYS } from '@flotilla/node';
 import { anchor, code, escapeText, page, table } from './markdown.ts';
 
 /** One entry of a list in the help output: an argument, an option or a subcommand. */
@@ -22,6 +23,7 @@ const LIST_HEADING = /^(Arguments|Options|Commands):\n/;
 /** The program itself lists its commands under several headings. */
 const ANY_LIST_HEADING = /^(?!Examples:)([A-Z][\w ]+):\n/;
 const COMMON_OPTIONS = 'Common options';
+const SETTING_FLAGS = new Set(SETTING_KEYS.map((key) => flagName(key)));
 
 const INTRODUCTION = `Every command of \`flotilla\`. In a clone, run it as \`./flotilla\`; after \`npm install\`, as \`npx flotilla\`.
 \`flotilla COMMAND --help\` prints the same information. See also the [exit codes](../reference.md#exit-codes).`;
@@ -87,6 +89,8 @@ const title = ({ path }: CommandHelp): string => ['flotilla', ...path].join(' ')
 function section(command: CommandHelp, common: readonly Entry[]): string[] {
   const hasCommon = common.length > 0 && common.every((option) => hasOption(command, option));
   const isCommon = ([term]: Entry): boolean => hasCommon && common.some((option) => option[0] === term);
+  const hasSettings = title(command) === 'flotilla node';
+  const isSetting = ([term]: Entry): boolean => hasSettings && SETTING_FLAGS.has(term.replace(/ .*/, ''));
   return [
     `${command.path.length > 1 ? '###' : '##'} ${title(command)}`,
     escapeText(command.description),
@@ -94,9 +98,10 @@ function section(command: CommandHelp, common: readonly Entry[]): string[] {
     entryTable('argument', command.arguments),
     entryTable(
       'option',
-      command.options.filter((option) => !isCommon(option)),
+      command.options.filter((option) => !isCommon(option) && !isSetting(option)),
     ),
     hasCommon ? `Accepts the [common options](#${anchor(COMMON_OPTIONS)}).` : '',
+    hasSettings ? 'Accepts a flag for each [node setting](settings.md).' : '',
     command.epilogue === '' ? '' : `\`\`\`text\n${command.epilogue}\n\`\`\``,
   ];
 }

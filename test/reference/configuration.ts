@@ -1,11 +1,10 @@
 /** Generates the configuration reference from the schema: one section per object, one table row per field. */
-import { FEATURE_LEVELS } from '@flotilla/shared';
 import { AppSchema } from '@flotilla/shared/apps';
 import { ConfigSchema, FilterSchema, ID_PATTERN, PoolSchema } from '@flotilla/shared/schema';
 import { EXAMPLES } from './examples.ts';
 import { anchor, code, escapeText, page, table } from './markdown.ts';
 
-/** The JSON Schema keywords that the reference shows. The `x-` keywords record feature levels. */
+/** The JSON Schema keywords that the reference shows. */
 interface Schema {
   readonly type?: string;
   readonly description?: string;
@@ -26,9 +25,6 @@ interface Schema {
   readonly maxItems?: number;
   readonly maxProperties?: number;
   readonly 'x-tag'?: string;
-  readonly 'x-since'?: number;
-  readonly 'x-enum-since'?: Readonly<Record<string, number>>;
-  readonly 'x-before'?: { readonly level: number; readonly schema: Schema };
 }
 
 const INTRODUCTION = `Every field of the cluster configuration. [Configuration](../configuration.md) explains how to change it.
@@ -38,14 +34,8 @@ The examples are excerpts: each heading shows where its object belongs. [Recipes
 - A *name* has up to 63 characters (\`a\`–\`z\`, \`0\`–\`9\` and \`-\`) and does not start with \`-\`.
 - A *duration* is a number of milliseconds, or a string with units: \`500ms\`, \`30s\`, \`1h30m\`, \`2d\`.
 - Sizes, booleans, lists and backends also have [short forms](../configuration.md#short-forms).
-- A field that is marked with a release can be set once all members run that release or a later one.
+- During an [upgrade](../upgrades.md), the API refuses a field or value that needs a newer cluster, and names the outdated members.
 - Rules that involve several fields are not listed here. \`./flotilla validate\` checks them.`;
-
-function release(level: number): string {
-  const version = FEATURE_LEVELS.find((row) => row.level === level)?.version;
-  if (version === undefined) throw new Error(`a schema names feature level ${level}, which FEATURE_LEVELS lacks`);
-  return version;
-}
 
 /** Unwraps a nullable schema. Keywords on the wrapper, such as the default, take precedence. */
 function withoutNull(schema: Schema): Schema {
@@ -90,14 +80,7 @@ function bounds(min: number | undefined, max: number | undefined, unit = '', for
 }
 
 function range(name: string, schema: Schema): string {
-  if (schema.enum !== undefined) {
-    return schema.enum
-      .map((value) => {
-        const level = schema['x-enum-since']?.[String(value)];
-        return code(String(value)) + (level === undefined ? '' : ` (since ${release(level)})`);
-      })
-      .join(', ');
-  }
+  if (schema.enum !== undefined) return schema.enum.map((value) => code(String(value))).join(', ');
   if (schema.items !== undefined) {
     const count = bounds(schema.minItems, schema.maxItems, ' items');
     const each = range(name, schema.items);
@@ -113,17 +96,6 @@ function defaultValue(name: string, { default: value }: Schema): string {
   if (typeof value === 'number' && name.endsWith('Ms')) return code(formatDuration(value));
   if (Array.isArray(value)) return code(`[${value.join(', ')}]`);
   return code(typeof value === 'string' && /^[a-z/]/i.test(value) ? value : JSON.stringify(value));
-}
-
-function description(name: string, schema: Schema): string {
-  const { 'x-since': since, 'x-before': before } = schema;
-  return [
-    escapeText(schema.description ?? schema.items?.description ?? ''),
-    since === undefined ? '' : `*Since ${release(since)}.*`,
-    before === undefined ? '' : `*Before ${release(before.level)}: ${range(name, before.schema)}.*`,
-  ]
-    .filter((part) => part !== '')
-    .join(' ');
 }
 
 function example(path: string): string {
@@ -145,7 +117,7 @@ function fieldTable(object: Schema, fields: readonly Field[]): string {
     typeName(name, schema),
     object.required?.includes(name) === true ? 'required' : defaultValue(name, schema),
     range(name, schema),
-    description(name, schema),
+    escapeText(schema.description ?? schema.items?.description ?? ''),
   ]);
   return table(['field', 'type', 'default', 'range', 'description'], rows);
 }
@@ -170,17 +142,28 @@ function headingOf(path: string): string {
   return path === '' ? '## Top level' : `${path.includes('.') ? '###' : '##'} ${code(path)}`;
 }
 
+/** The fields that every filter has. The page lists them once, before the sections of the filters. */
+const COMMON_FILTER_FIELDS = ['when', 'forPool'];
+
 function filterSections(): string[] {
   const { anyOf: filters = [] }: Schema = FilterSchema as object;
   const own = filters.flatMap((filter) => {
-    const { type, ...properties } = filter.properties ?? {};
+    const { type, ...all } = filter.properties ?? {};
     const name = type?.const ?? '';
+    const properties = Object.fromEntries(Object.entries(all).filter(([key]) => !COMMON_FILTER_FIELDS.includes(key)));
     const heading = `### ${code(name)}\n\n${escapeText(filter.description ?? '')} See [its page](../filters/${name}.md).`;
     return sections(name, { ...filter, properties }, heading);
   });
-  const conditions = filters[0]?.properties?.['when'] ?? {};
+  const first = filters[0]?.properties ?? {};
+  const common = COMMON_FILTER_FIELDS.map((name) => {
+    const schema = withoutNull(first[name] ?? {});
+    return { name, schema, target: sharedSection(name, schema) ?? undefined };
+  });
+  const conditions = first['when'] ?? {};
   return [
-    '## Filters\n\nA [filter](../filters.md) belongs to a listener or a route. Its `type` determines its other fields.',
+    '## Filters',
+    'A [filter](../filters.md) belongs to a listener or a route. It has a `type`, the fields of that type, and these:',
+    fieldTable({}, common),
     ...own,
     ...sections('when', conditions, "## Conditions\n\nThe fields of a filter's `when`, and of each entry of `not`."),
   ];

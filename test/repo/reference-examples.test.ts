@@ -108,7 +108,7 @@ test('describes each field with at least two words that are not in its path', ()
     .flatMap((section) =>
       Array.from(section.matchAll(/^\| \[?`(\w+)`.* \| (.*) \|$/gm), ([, name = '', description = '']) => ({
         path: `${section.slice(0, section.indexOf('\n'))} ${name}`,
-        description: description.replace(/\*(Since|Before) .*/, ''),
+        description,
       })),
     );
   expect(fields.length).toBeGreaterThan(400);
