@@ -8,7 +8,7 @@ const ALWAYS = [
   'Logs go to standard output instead of syslog.',
 ];
 const CHECKS =
-  'Every node checks every server. A new one gets traffic until `fall` checks have failed, and one that flaps is held down.';
+  'Every node checks every server. All servers of a new pool get traffic until their first check, and one that flaps is held down.';
 const SERVER_NAMES = 'Routes ignore the case of a TLS server name, even without `-i`.';
 const HTTP = [
   'Backends always get Via, X-Request-Id, X-Real-IP and X-Forwarded-For, -Proto and -Host. Values from a proxy in front are replaced unless it is in `trustedProxies`. Forwarded, Proxy, X-Forwarded-Port and the like are then removed.',
