@@ -26,5 +26,8 @@ export function memoryStep(reading: MemoryReading, trafficBytes: number, current
     .length;
 }
 
+/** Whether so little memory is available that enough traffic would cause a step. */
+export const isTight = (reading: MemoryReading, current: number): boolean => memoryStep(reading, Infinity, current) > 0;
+
 export const needsEviction = (reading: MemoryReading, trafficBytes: number): boolean =>
   reading.availableBytes < marginBytes(reading, trafficBytes) * EVICTION_RATIO;

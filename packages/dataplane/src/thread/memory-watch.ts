@@ -1,6 +1,14 @@
 /**
  * Measures the node's memory, and sets a proxy thread's budget and pressure. Each thread does this itself, so that the
  * protection also works while the control thread is busy or down.
+ *
+ * A check has the three parts of Envoy's overload manager:
+ *
+ * | part | here |
+ * |---|---|
+ * | monitors | `MemoryGauge` reads the kernel's figures, and the threads publish what they hold for traffic |
+ * | triggers | the pure rules of `memory-steps.ts` turn these figures into a step and a need for eviction |
+ * | actions | the thread enters the step, evicts clients that hold too much, and resizes its budget |
  */
 import {
   allocateMemoryReports,
@@ -16,7 +24,7 @@ import { onBulkRead } from '../wire/read-meter.ts';
 import { setThrottled } from '../wire/throttle.ts';
 import { tlsConnectionsCount } from '../wire/tls-count.ts';
 import { BufferCollector } from './buffer-collector.ts';
-import { memoryStep, needsEviction } from './memory-steps.ts';
+import { isTight, memoryStep, needsEviction } from './memory-steps.ts';
 
 const MIB = 1_048_576;
 /** All budgets together get this part of the limit, and can grow by at most this part of the available memory. */
@@ -33,7 +41,7 @@ const OPEN_ITEM_BYTES = 8_192;
 const TLS_CONNECTION_BYTES = 22_528;
 /** The part of the limit that the blocked transfers of one client can hold without being evicted. */
 const CLIENT_SHARE_RATIO = 0.1;
-/** The search for such clients visits every connection, so it pauses for this long for each if it found none. */
+/** The search for clients to evict is slow. If it finds none, it pauses for this long per connection and request. */
 const SEARCH_PAUSE_PER_ITEM_MS = 0.01;
 /** Several times the rate at which a thread can fill memory. It determines when the next check is due. */
 const FILL_PER_MS_BYTES = 8 * MIB;
@@ -44,6 +52,12 @@ const RECOVERY_CHECK_MS = 250;
 const COUNT_EVERY_MS = 100;
 /** A step lasts for this long after it was last needed. */
 const HOLD_MS = 1_000;
+
+interface Measurement {
+  readonly reading: MemoryReading;
+  /** What all threads and the kernel hold for traffic. It is left at 0 while memory is plentiful. */
+  readonly trafficBytes: number;
+}
 
 export class MemoryWatch {
   readonly budget = new MemoryBudget();
@@ -56,7 +70,9 @@ export class MemoryWatch {
   readonly #buffers = new BufferCollector();
   #step = 0;
   #dueMs = 0;
+  /** When the current step was last needed. */
   #neededMs = 0;
+  /** When a compressor last found no room in the budget. */
   #skippedMs = -Infinity;
   #countedMs = -Infinity;
   #openCount = 0;
@@ -76,25 +92,39 @@ export class MemoryWatch {
   /** Call this on each tick of the thread's timers, so that an idle thread needs no wake-ups for it. */
   check(nowMs = performance.now()): void {
     if (nowMs < this.#dueMs) return;
-    const { budget, reports } = this;
-    const threadCount = reports.steps.length;
-    const read = (): MemoryReading => this.#gauge.read(() => this.#countOpen(nowMs));
-    const reading = read();
-    const availableBytes = reading.availableBytes / threadCount;
-    const isTight = memoryStep(reading, Infinity, this.#step) > 0;
-    if (isTight) this.#buffers.collect(Math.max(GARBAGE_MIN_BYTES, availableBytes * GARBAGE_RATIO), this.#step > 0);
-    reports.heldBytes[this.#threadId] =
-      this.#buffers.bytes + budget.reservedBytes + tlsConnectionsCount() * TLS_CONNECTION_BYTES;
-    if (isTight) this.#relieve(read(), nowMs);
-    else this.#enter(0, nowMs);
-    budget.maxBytes = Math.min(
-      (reading.limitBytes / threadCount) * BUDGET_LIMIT_RATIO,
-      budget.reservedBytes + availableBytes * BUDGET_AVAILABLE_RATIO,
-    );
-    const isLow = this.#report(nowMs) > 0;
-    this.#dueMs = isLow ? 0 : nowMs + Math.min(CHECK_MAX_MS, availableBytes / FILL_PER_MS_BYTES);
-    clearTimeout(this.#recovery);
-    if (isLow) this.#recovery = setTimeout(() => this.check(), RECOVERY_CHECK_MS).unref();
+    const first = this.#read(nowMs);
+    const { reading, trafficBytes } = this.#measure(first, nowMs);
+
+    const step = memoryStep(reading, trafficBytes, this.#step);
+    const mustEvict = needsEviction(reading, trafficBytes);
+
+    this.#enter(step, nowMs);
+    if (mustEvict) this.#evict(reading, nowMs);
+    this.#resizeBudget(first);
+    this.#scheduleCheck(first, this.#report(nowMs) > 0, nowMs);
+  }
+
+  #read(nowMs: number): MemoryReading {
+    return this.#gauge.read(() => this.#countOpen(nowMs));
+  }
+
+  /** If memory is tight, dead Buffers are freed and the gauge is read again, so that clients do not pay for garbage. */
+  #measure(first: MemoryReading, nowMs: number): Measurement {
+    if (!isTight(first, this.#step)) {
+      this.#publishHeldBytes();
+      return { reading: first, trafficBytes: 0 };
+    }
+    const garbageBytes = Math.max(GARBAGE_MIN_BYTES, this.#perThread(first.availableBytes) * GARBAGE_RATIO);
+    this.#buffers.collect(garbageBytes, this.#step > 0);
+    this.#publishHeldBytes();
+    const reading = this.#read(nowMs);
+    const heldBytes = this.reports.heldBytes.reduce((total, bytes) => total + bytes, reading.socketBytes);
+    return { reading, trafficBytes: heldBytes + this.#countOpen(nowMs) * OPEN_ITEM_BYTES };
+  }
+
+  #publishHeldBytes(): void {
+    this.reports.heldBytes[this.#threadId] =
+      this.#buffers.bytes + this.budget.reservedBytes + tlsConnectionsCount() * TLS_CONNECTION_BYTES;
   }
 
   #countOpen(nowMs: number): number {
@@ -105,16 +135,7 @@ export class MemoryWatch {
     return this.#openCount;
   }
 
-  #relieve(reading: MemoryReading, nowMs: number): void {
-    const heldBytes = this.reports.heldBytes.reduce((total, bytes) => total + bytes, reading.socketBytes);
-    const trafficBytes = heldBytes + this.#countOpen(nowMs) * OPEN_ITEM_BYTES;
-    this.#enter(memoryStep(reading, trafficBytes, this.#step), nowMs);
-    if (nowMs < this.#nextSearchMs || !needsEviction(reading, trafficBytes)) return;
-    const shareBytes = (reading.limitBytes / this.reports.steps.length) * CLIENT_SHARE_RATIO;
-    if (evictExcess(this.blockedConnections(), shareBytes)) this.#buffers.expectGarbage();
-    else this.#nextSearchMs = nowMs + this.#openCount * SEARCH_PAUSE_PER_ITEM_MS;
-  }
-
+  /** A higher step begins at once, but a lower one only after `HOLD_MS`. */
   #enter(step: number, nowMs: number): void {
     if (step < this.#step && nowMs - this.#neededMs < HOLD_MS) return;
     this.#neededMs = nowMs;
@@ -123,10 +144,39 @@ export class MemoryWatch {
     setThrottled(step >= MEMORY_PRESSURES.indexOf('slowed'));
   }
 
-  /** A budget that has no room for a compressor has the effect of the first step, and is reported as that. */
+  #evict({ limitBytes }: MemoryReading, nowMs: number): void {
+    if (nowMs < this.#nextSearchMs) return;
+    const shareBytes = this.#perThread(limitBytes) * CLIENT_SHARE_RATIO;
+    if (evictExcess(this.blockedConnections(), shareBytes)) this.#buffers.expectGarbage();
+    else this.#nextSearchMs = nowMs + this.#openCount * SEARCH_PAUSE_PER_ITEM_MS;
+  }
+
+  #resizeBudget({ limitBytes, availableBytes }: MemoryReading): void {
+    this.budget.maxBytes = Math.min(
+      this.#perThread(limitBytes) * BUDGET_LIMIT_RATIO,
+      this.budget.reservedBytes + this.#perThread(availableBytes) * BUDGET_AVAILABLE_RATIO,
+    );
+  }
+
+  /**
+   * Publishes and returns the thread's step. A budget that has no room for a compressor has the effect of the first
+   * step, and is reported as that.
+   */
   #report(nowMs: number): number {
     if (this.budget.hasSkippedCompression) this.#skippedMs = nowMs;
     this.budget.hasSkippedCompression = false;
     return (this.reports.steps[this.#threadId] = Math.max(this.#step, Number(nowMs - this.#skippedMs < HOLD_MS)));
+  }
+
+  /** Under pressure, every call checks. Otherwise the next check is due before the thread could fill its part. */
+  #scheduleCheck({ availableBytes }: MemoryReading, isUnderPressure: boolean, nowMs: number): void {
+    const fillMs = this.#perThread(availableBytes) / FILL_PER_MS_BYTES;
+    this.#dueMs = isUnderPressure ? 0 : nowMs + Math.min(CHECK_MAX_MS, fillMs);
+    clearTimeout(this.#recovery);
+    if (isUnderPressure) this.#recovery = setTimeout(() => this.check(), RECOVERY_CHECK_MS).unref();
+  }
+
+  #perThread(nodeBytes: number): number {
+    return nodeBytes / this.reports.steps.length;
   }
 }
