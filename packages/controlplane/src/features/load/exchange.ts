@@ -33,6 +33,22 @@ interface Pool {
   isShared: boolean;
 }
 
+interface PoolSample {
+  readonly pool: Pool;
+  readonly open: number;
+  /** The requests that began or ended since the previous sample. */
+  readonly changes: number;
+}
+
+/**
+ * Whether the counts of a pool would reach the peers while they are still useful.
+ *
+ * - `none`: they would not, or they exceed the budget.
+ * - `alone`: they would, but the changes of all eligible pools together make messages wait too long.
+ * - `shared`: they would, even with those changes.
+ */
+type Eligibility = 'none' | 'alone' | 'shared';
+
 type Channel = Pick<PeerChannel<LoadMessage>, 'send' | 'delayMs'>;
 
 export class LoadExchange {
@@ -152,52 +168,85 @@ export class LoadExchange {
   }
 
   #sample(nowMs: number): void {
-    this.#remote.expire(nowMs);
-    let isIdle = this.#remote.isEmpty;
-    this.#table.setLeaseEnd(isIdle ? 0 : nowMs + LEASE_MS);
-    const peersCount = this.#peers.size;
-    const delayMs = Math.max(0, ...this.#peers.values().map((peer) => this.#channel.delayMs(peer)));
+    const hasRemoteLoad = this.#expireRemote(nowMs);
+    const active = this.#measurePools(nowMs);
     let eligiblePerMs = 0;
-    const due: Pool[] = [];
+    const delayMs = Math.max(0, ...this.#peers.values().map((peer) => this.#channel.delayMs(peer)));
+    for (const { pool, open } of active) {
+      this.#sampleLasting(pool, open, nowMs);
+      const eligibility = this.#eligibility(pool, eligiblePerMs, delayMs);
+      if (eligibility !== 'none') eligiblePerMs += pool.turnover.changesPerMs;
+      this.#switchSharing(pool, eligibility === 'shared', open, nowMs);
+    }
+    this.#eligiblePerMs = eligiblePerMs;
+    this.#endWindows(active, nowMs);
+    this.#scheduleSample(!hasRemoteLoad && active.every(({ open, changes }) => open + changes === 0), nowMs);
+  }
+
+  /** Drops the counts of unresponsive peers, and renews the lease on the others. Returns true if any remain. */
+  #expireRemote(nowMs: number): boolean {
+    this.#remote.expire(nowMs);
+    const hasLoad = !this.#remote.isEmpty;
+    this.#table.setLeaseEnd(hasLoad ? nowMs + LEASE_MS : 0);
+    return hasLoad;
+  }
+
+  /** Updates the turnover of the pools that have load or had some recently, and returns these pools. */
+  #measurePools(nowMs: number): PoolSample[] {
+    const active: PoolSample[] = [];
     for (const pool of this.#pools.values()) {
-      const { keys, turnover } = pool;
       let open = 0;
       let changes = 0;
-      for (const key of keys) {
+      for (const key of pool.keys) {
         open += Math.max(0, this.#inFlight[slotOf(key)] as number);
         changes += this.#table.takeChanges(slotOf(key));
       }
-      if (open + changes > 0) isIdle = false;
-      else if (turnover.changesPerMs < NEGLIGIBLE_CHANGES_PER_MS) continue;
-      turnover.add({ open, changes, periodMs: nowMs - this.#sampleStartMs, nowMs });
-      if (this.#sampleLasting(pool, open, nowMs)) due.push(pool);
-      const margin = pool.isShared ? 1 : HYSTERESIS_RATIO;
-      const { changesPerMs } = turnover;
-      const waitMaxMs = turnover.usefulForMs(keys.length, peersCount) / margin - delayMs;
-      const fits = (eligiblePerMs + margin * changesPerMs) * peersCount <= COUNTS_PER_MS;
-      const isEligible = fits && this.#waitMs(changesPerMs) <= waitMaxMs;
-      if (isEligible) eligiblePerMs += changesPerMs;
-      const isShared = isEligible && this.#waitMs(this.#eligiblePerMs) <= waitMaxMs;
-      if (isShared === pool.isShared) continue;
-      if (!isShared || this.#admit(Math.min(open, keys.length), nowMs)) this.#setShared(pool, isShared);
+      if (open + changes === 0 && pool.turnover.changesPerMs < NEGLIGIBLE_CHANGES_PER_MS) continue;
+      pool.turnover.add({ open, changes, periodMs: nowMs - this.#sampleStartMs, nowMs });
+      active.push({ pool, open, changes });
     }
-    this.#eligiblePerMs = eligiblePerMs;
-    // If the budget does not suffice for all pools, they take turns.
-    due.sort((a, b) => a.lasting.windowStartMs - b.lasting.windowStartMs);
-    for (const pool of due) this.#endWindow(pool, nowMs);
-    // Only the second idle sample is taken with the signal armed for all pools.
+    return active;
+  }
+
+  /** `takenPerMs` is the rate of changes in the earlier eligible pools. `delayMs` is that of the farthest peer. */
+  #eligibility({ keys, turnover, isShared }: Pool, takenPerMs: number, delayMs: number): Eligibility {
+    const margin = isShared ? 1 : HYSTERESIS_RATIO;
+    const { changesPerMs } = turnover;
+    const waitMaxMs = turnover.usefulForMs(keys.length, this.#peers.size) / margin - delayMs;
+    const fitsBudget = (takenPerMs + margin * changesPerMs) * this.#peers.size <= COUNTS_PER_MS;
+    const isEligible = fitsBudget && this.#waitMs(changesPerMs) <= waitMaxMs;
+    if (!isEligible) return 'none';
+    return this.#waitMs(this.#eligiblePerMs) <= waitMaxMs ? 'shared' : 'alone';
+  }
+
+  /** A pool stops being shared at once, but starts only if it is admitted. Otherwise the next sample tries again. */
+  #switchSharing(pool: Pool, isShared: boolean, open: number, nowMs: number): void {
+    if (isShared === pool.isShared) return;
+    if (!isShared || this.#admit(Math.min(open, pool.keys.length), nowMs)) this.#setShared(pool, isShared);
+  }
+
+  /**
+   * Suspends sampling after two idle samples in a row. One is not enough: only after it does `tick` arm the signal for
+   * the pools that are not shared, so a request that began before then would not resume the sampling.
+   */
+  #scheduleSample(isIdle: boolean, nowMs: number): void {
     this.#sampleStartMs = isIdle && this.#isIdle ? Infinity : nowMs;
     this.#isIdle = isIdle;
   }
 
-  /** Returns true if the pool's window is complete. */
-  #sampleLasting(pool: Pool, open: number, nowMs: number): boolean {
+  #sampleLasting(pool: Pool, open: number, nowMs: number): void {
     if (open > 0) pool.lasting.sample(pool.keys, nowMs);
     else if (pool.lasting.windowStartMs < Infinity) {
       pool.lasting.clear();
       this.#reportLasting(pool);
     }
-    return nowMs - pool.lasting.windowStartMs >= LASTING_MS;
+  }
+
+  /** The oldest complete window ends first, so that the pools take turns if the budget does not suffice for all. */
+  #endWindows(active: readonly PoolSample[], nowMs: number): void {
+    const due = active.map(({ pool }) => pool).filter(({ lasting }) => nowMs - lasting.windowStartMs >= LASTING_MS);
+    due.sort((a, b) => a.lasting.windowStartMs - b.lasting.windowStartMs);
+    for (const pool of due) this.#endWindow(pool, nowMs);
   }
 
   #endWindow(pool: Pool, nowMs: number): void {
