@@ -1,6 +1,25 @@
 /**
  * Checks whether this node reaches the pods. They have no health checks here, and after a reboot the node runs before
  * the network plug-in has restored the routes to them. `state/pod-reachability.ts` compares the results of the nodes.
+ *
+ * A round of probes passes if one pod responds, even with a refusal. That is too weak after a reboot, when routes
+ * return one by one and the default gateway may refuse in the place of a pod. A node therefore starts with a proof:
+ * a pod on each sampled machine must accept a connection on its own port.
+ *
+ * | phase | a round passes if | a round with pods first sets the result to | next phase |
+ * |---|---|---|---|
+ * | `proving` | the proof is complete, and a pod responds | `unreached` | `running` after a pass, `unproven` at the deadline |
+ * | `unproven` | a pod responds | `unreached` | `running` after a pass |
+ * | `running` | a pod responds | (unchanged) | none, so new pods need no proof |
+ *
+ * The deadline is `PROOF_MAX_MS` after the first round, or `NEXT_PROOF_MAX_MS` after the last proof of a machine.
+ * Each round then changes the result that the node reports:
+ *
+ * | result | the round passes | it fails | there are no pods |
+ * |---|---|---|---|
+ * | `reached` | `reached` | none | none |
+ * | none | `reached` after `CERTAIN_ROUNDS_COUNT` in a row | `unreached` after as many in a row | none |
+ * | `unreached` | none | `unreached` | none |
  */
 import { networkInterfaces } from 'node:os';
 import { parseAddress } from '@flotilla/shared/schema';
@@ -19,7 +38,7 @@ const SAMPLE_COUNT = 8;
 const CERTAIN_ROUNDS_COUNT = 4;
 /** The pod's kernel refuses connections to the discard port, so the application sees nothing. */
 const CLOSED_PORT = 9;
-/** Limits the wait for proof, because the fault may lie with a pod that is ready but accepts no connections. */
+/** Limits the wait for proof, because the cause may be a pod that is ready but accepts no connections. */
 const PROOF_MAX_MS = 60_000;
 /** Routes return within seconds of each other. A machine that stays unproven for longer probably denies ingress. */
 const NEXT_PROOF_MAX_MS = 10_000;
@@ -31,6 +50,9 @@ interface Pod {
   readonly machine: string;
   readonly isLocal: boolean;
 }
+
+type Phase = 'proving' | 'unproven' | 'running';
+type Outcome = 'passed' | 'failed' | 'no-pods';
 
 export class PodNetwork {
   /** The number of consecutive rounds that passed, or if negative, that failed. It is 0 while there are no pods. */
@@ -60,36 +82,46 @@ export class PodNetwork {
     this.#proofEndsMs ??= nowMs + PROOF_MAX_MS;
     try {
       const provenCount = this.#proven.size;
-      const passed = await this.#round(state, !this.#hasPassed && nowMs < this.#proofEndsMs);
+      const outcome = await this.#round(state, this.#phase(nowMs, this.#proofEndsMs));
       if (this.#proven.size > provenCount) this.#proofEndsMs = nowMs + NEXT_PROOF_MAX_MS;
-      this.#hasPassed ||= passed === true;
-      if (passed === undefined) this.#streak = 0;
-      else this.#streak = passed ? Math.max(this.#streak, 0) + 1 : Math.min(this.#streak, 0) - 1;
+      this.#hasPassed ||= outcome === 'passed';
+      this.#streak = nextStreak(this.#streak, outcome);
     } finally {
       this.#isRunning = false;
     }
   }
 
-  async #round(state: ReadonlyState, needsProof: boolean): Promise<boolean | undefined> {
+  #phase(nowMs: number, proofEndsMs: number): Phase {
+    if (this.#hasPassed) return 'running';
+    return nowMs < proofEndsMs ? 'proving' : 'unproven';
+  }
+
+  async #round(state: ReadonlyState, phase: Phase): Promise<Outcome> {
     const last = this.#responder;
-    if (last?.isLocal === false && state.backends.has(last.key) && isResponse(await knock(last.host))) return true;
+    // A local responder is not reused, because remote pods may have appeared, and only those test the routes.
+    if (last?.isLocal === false && state.backends.has(last.key) && isResponse(await knock(last.host))) return 'passed';
     const pods = samplePods(state);
-    if (pods.length === 0) return undefined;
-    // A node that has just started must prove that it reaches the pods. It need not do so again for new pods.
-    if (!this.#hasPassed) this.#streak = -CERTAIN_ROUNDS_COUNT;
-    if (needsProof && !(await this.#prove(state))) return false;
+    if (pods.length === 0) return 'no-pods';
+    if (phase !== 'running') this.#streak = -CERTAIN_ROUNDS_COUNT;
+    if (phase === 'proving' && !(await this.#prove(state))) return 'failed';
+    return (await this.#anyResponds(pods)) ? 'passed' : 'failed';
+  }
+
+  /** Tries the closed port first. If that fails although a route exists, a NetworkPolicy may be the cause. */
+  async #anyResponds(pods: readonly Pod[]): Promise<boolean> {
     const results = await Promise.all(pods.map(({ host }) => knock(host)));
     this.#responder = pods[results.findIndex(isResponse)];
     if (this.#responder !== undefined || results.every((result) => result === 'no-route')) {
       this.#isFiltered = false;
       return this.#responder !== undefined;
     }
-    // A success is not repeated, because some servers block a client that keeps connecting without a login.
+    // The pods' own ports are probed only until one responds, because some servers block a client that keeps
+    // connecting without a login.
     this.#isFiltered ||= (await Promise.all(pods.map(({ host, port }) => knock(host, port)))).some(isResponse);
     return this.#isFiltered;
   }
 
-  /** After a reboot, routes return one by one, and until then the default gateway may refuse in the place of a pod. */
+  /** Returns true if every sampled machine is proven. UDP pods accept no connections, so they are not sampled. */
   async #prove(state: ReadonlyState): Promise<boolean> {
     const udpPools = new Set<string | null>();
     for (const [, { listener, route }] of state.providedRoutes.entries())
@@ -102,6 +134,11 @@ export class PodNetwork {
     );
     return open.every(({ machine }) => this.#proven.has(machine));
   }
+}
+
+function nextStreak(streak: number, outcome: Outcome): number {
+  if (outcome === 'no-pods') return 0;
+  return outcome === 'passed' ? Math.max(streak, 0) + 1 : Math.min(streak, 0) - 1;
 }
 
 type ProbeResult = 'accepted' | 'refused' | 'no-route' | 'failure';
