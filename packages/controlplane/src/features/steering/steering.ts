@@ -21,15 +21,14 @@ import {
   INCARNATION_BYTES,
   RENEW_EVERY_MS,
   EARLY_TAKEOVER_CHECK_MS,
-  HANDSHAKE_GRACE_MS,
   STEERING_CHECK_MS,
-  STEERING_CLOSING_MAX_MS,
   STEERING_DNS_ONLY_CHECK_MS,
   NEIGHBOR_UPDATE_MS,
   WITHDRAW_CHECK_MS,
 } from '../../limits.ts';
 import { clusterLevel, commandLevel } from '../../state-machine/index.ts';
 import { activeSteering } from '../configuration/state/index.ts';
+import { kernelListenerErrors, newProblems } from './agent-problems.ts';
 import { AgentReporter } from './agent-reporter.ts';
 import {
   anycastTask,
@@ -40,12 +39,14 @@ import {
   steeredAddresses,
   steeredBgp,
 } from './agent-view.ts';
+import { ClosingHandshake } from './closing-handshake.ts';
 import { DnsFeed } from './dns/feed.ts';
 import { Locator } from './dns/locate.ts';
 import { EarlyTakeover } from './early-takeover.ts';
 import { FlowSync } from './flow-sync.ts';
 import { monotonicMs } from './keep-alive/link.ts';
 import { kernelServices } from './kernel-services.ts';
+import { LeaseReleases } from './lease-releases.ts';
 import { MovedAddresses } from './moved-addresses.ts';
 import { OrphanTimer } from './orphan-timer.ts';
 import { PodNetwork } from './pod-network.ts';
@@ -76,20 +77,13 @@ export class Steering {
   #sent = '';
   /** The addresses in the last view that was built for the agent. */
   #addresses: readonly SteeredAddress[] = [];
-  /** Tokens of leases whose release is being proposed. */
-  readonly #releasing = new Set<number>();
-  /**
-   * Tokens of leases whose addresses have been removed from the interface. Another node may hold them before this node
-   * learns of it.
-   */
-  #released: ReadonlySet<number> = new Set<number>();
+  readonly #releases: LeaseReleases;
+  readonly #closing = new ClosingHandshake();
   readonly #orphanTimer = new OrphanTimer();
   #reconciledMs = -Infinity;
   #leaving = false;
   #areListenersClosing = false;
   #isClosed = false;
-  #closed: () => void = () => undefined;
-  #flushed: () => void = () => undefined;
 
   constructor(options: SteeringOptions) {
     this.#options = options;
@@ -102,6 +96,7 @@ export class Steering {
       hasPortOffset: this.#hasPortOffset,
       log: options.log,
     });
+    this.#releases = new LeaseReleases(options, this.session);
     this.#flowSync = new FlowSync(options);
     this.portFeed = new PortFeed(options.publisher, options.start !== undefined && !this.#hasPortOffset, () =>
       this.reconcile(),
@@ -140,11 +135,7 @@ export class Steering {
 
   /** Messages that explain why listeners with `engine: kernel` are not served on this node. Empty if all are served. */
   get listenerErrors(): string[] {
-    const names = new Set(this.#services.flatMap(({ listener, engine }) => (engine === 'kernel' ? [listener] : [])));
-    const status = this.#status;
-    if (status === null) return [...names].map((name) => `listener ${name} is not open yet`);
-    const refused = status.services.filter(({ listener, fault: error }) => error !== '' && names.has(listener));
-    return [...new Set(refused.map(({ listener, fault: error }) => `listener ${listener}: ${error}`))];
+    return kernelListenerErrors(this.#services, this.#status);
   }
 
   /** False until the DNS server, if this node runs one, answers the ACME challenges of the last routing snapshot. */
@@ -193,7 +184,7 @@ export class Steering {
     this.#addresses = view.addresses;
     const moved = this.#moved.due(view.addresses, performance.now());
     if (moved.length > 0) this.#options.publisher.addressesMoved(moved);
-    this.#released = new Set([...this.#released].filter((token) => tokens.has(token)));
+    this.#releases.retain(tokens);
     if (isNew) this.#renewals.renew();
     void this.#reporter.report();
   }
@@ -236,20 +227,12 @@ export class Steering {
     if (this.#port === null) return;
     this.#areListenersClosing = true;
     this.reconcile();
-    const closed = new Promise<void>((resolve) => (this.#closed = resolve));
-    this.#port.send({ type: 'closing' });
-    await Promise.race([closed, pause(STEERING_CLOSING_MAX_MS)]);
-    await pause(HANDSHAKE_GRACE_MS);
+    await this.#closing.rejectNewConnections(this.#port);
   }
 
   /** Waits until the kernel has sent the data of closed connections, which it cannot do without their addresses. */
   async flush(withinMs: number): Promise<void> {
-    if (this.#port === null || withinMs <= 0) return;
-    const flushed = new Promise<void>((resolve) => (this.#flushed = resolve));
-    const timer = setTimeout(this.#flushed, withinMs);
-    this.#port.send({ type: 'flush' });
-    await flushed;
-    clearTimeout(timer);
+    if (this.#port !== null && withinMs > 0) await this.#closing.flush(this.#port, withinMs);
   }
 
   /** Whether the node still holds an anycast address, in which case routers may still send it traffic. */
@@ -307,7 +290,7 @@ export class Steering {
     const successors = this.#options.successors();
     const handover = successors.length > 0 ? { successors, canRelease: host.status().quorum } : undefined;
     const takesOrphans = !leaving && this.#orphanTimer.isDue(host) && handover === undefined;
-    const own = { nodeId: host.nodeId, session: this.session, returned: this.#released, isDelayed, handover };
+    const own = { nodeId: host.nodeId, session: this.session, returned: this.#releases.released, isDelayed, handover };
     const shutdown = { leaving, areListenersClosing: this.#areListenersClosing };
     const lacksPods = this.#pods.reach === 'unreached' && host.status().quorum;
     return { ...own, ...shutdown, ready: ready(), lacksPods, takesOrphans, leaseStatuses: this.#renewals.statuses };
@@ -334,19 +317,15 @@ export class Steering {
   }
 
   #onAgentMessage(message: FromSteering): void {
-    if (message.type === 'closed') return this.#closed();
-    if (message.type === 'flushed') return this.#flushed();
+    if (message.type === 'closed') return this.#closing.onClosed();
+    if (message.type === 'flushed') return this.#closing.onFlushed();
     if (message.type === 'ports-applied') return this.portFeed.onApplied(message.id, message.canDivert);
     if (message.type === 'challenges-served') return this.dns.onChallengesServed(message.id);
     if (message.type === 'located') return this.#locator.onLocated(message.id, message.region);
     if (message.type === 'recalled') return this.#flowSync.onAgentResponse(message.id, message.memory);
     if (message.type === 'ask') return void this.#fetchPeerFlows(message);
-    if (message.type === 'released') return void this.#release(message.token, message.link);
-    for (const error of message.faults)
-      if (this.#status?.faults.includes(error) !== true) this.#options.log.warn(`steering: ${error}`);
-    const known = new Set(this.#status?.addresses.flatMap(({ name, foreign }) => (foreign ? [name] : [])));
-    for (const { name, foreign, fault: error } of message.addresses)
-      if (foreign && !known.has(name)) this.#options.log.warn(`steering: ${name}: ${error}`);
+    if (message.type === 'released') return void this.#releases.release(message.token, message.link);
+    for (const problem of newProblems(this.#status, message)) this.#options.log.warn(`steering: ${problem}`);
     this.#status = message;
     void this.#reporter.report();
   }
@@ -365,23 +344,5 @@ export class Steering {
     const anycast = this.#addresses.some(({ mode }) => mode === 'anycast') && anycastTask(state, own) !== 'none';
     const orphans = this.#addresses.some(({ isOrphan }) => isOrphan);
     return { leases, unleased: [...(anycast ? [0] : []), ...(orphans ? [ORPHAN_TOKEN] : [])] };
-  }
-
-  async #release(token: number, link: string): Promise<void> {
-    const { host, log } = this.#options;
-    // The agent repeats its message until the release is committed.
-    if (this.#releasing.has(token)) return;
-    const own = ownLeases(host.state, { nodeId: host.nodeId, session: this.session });
-    const lease = own.find((candidate) => candidate.token === token);
-    if (lease === undefined) return;
-    this.#released = new Set([...this.#released, token]);
-    this.#releasing.add(token);
-    try {
-      await host.proposeOwn({ type: 'lease.release', name: lease.name, token, link });
-    } catch (error) {
-      logFailure(log, error, 'cannot release an address yet; its lease will expire');
-    } finally {
-      this.#releasing.delete(token);
-    }
   }
 }
