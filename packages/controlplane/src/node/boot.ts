@@ -9,44 +9,32 @@ import {
   type Index,
   LevelStorage,
   type PeerContact,
-  RaftError,
   type RaftMetrics,
   RaftNode,
   type RaftNodeOptions,
   type Recovered,
   replicaOf,
   type ReplicatedLog,
-  type SeedAddress,
-  STORE_REPLICA,
   TcpTransport,
   type TransportTls,
 } from '@flotilla/raft';
-import {
-  errorText,
-  FlotillaError,
-  formatHostPort,
-  type HostPort,
-  parseClusterSecrets,
-  parseHostPort,
-} from '@flotilla/shared';
+import { formatHostPort, type HostPort, parseClusterSecrets, parseHostPort } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
 import { nameOf, replicasOf } from '../host/cluster-host.ts';
-import { DIGEST_EVERY_COUNT, FEATURE_LEVEL, JOIN_RETRY_MS } from '../limits.ts';
+import { DIGEST_EVERY_COUNT, FEATURE_LEVEL } from '../limits.ts';
 import type { ControlSettings, Credentials, OpenExternalLog } from '../ports.ts';
-import { finishRecovery } from '../recovery/recover.ts';
-import { bootstrapFromRestored, checkPreviousMembers } from '../recovery/restore.ts';
+import { checkPreviousMembers } from '../recovery/restore.ts';
 import {
   assertMayCreateCluster,
-  assertNotSecondCluster,
   assertOnlyRestoredNode,
   removeNewClusterMark,
   watchForSurvivors,
 } from '../recovery/second-cluster.ts';
-import { becomeSuccessor, type Successor } from '../recovery/successor.ts';
-import { requestJoin } from '../rpc/node-call.ts';
-import { nodeTlsOf } from '../rpc/node-tls.ts';
+import type { Successor } from '../recovery/successor.ts';
 import { ClusterStateMachine } from '../state-machine/index.ts';
+import { firstContacts } from './first-contacts.ts';
 import { type MemberQueries, serveMemberQueries } from './member-queries.ts';
+import { prepareDataDirectory, rejectExternalStoreData, reportDataOfOtherNode, withCommitted } from './stored-data.ts';
 import { whenAddressExists } from './when-address-exists.ts';
 
 /** The control thread counts as hung after this long in one step, unless it has announced the work or lacks a CPU. */
@@ -137,12 +125,7 @@ export class Boot {
   async #open(api: string): Promise<Opened> {
     const settings = this.#settings;
     this.progress = 'opening the store';
-    if (finishRecovery(settings.dataDir))
-      this.#log.info({ dataDir: settings.dataDir }, 'completed an interrupted recovery');
-    assertNotSecondCluster(settings.dataDir);
-    if (await bootstrapFromRestored(settings.dataDir, settings.nodeId))
-      this.#log.info({ dataDir: settings.dataDir }, 'created a new cluster from a backup');
-    const successor = await becomeSuccessor(settings.dataDir, this.#log);
+    const successor = await prepareDataDirectory(settings, this.#log);
     const directory = joinPath(settings.dataDir, 'raft');
     // Refuse before the store is created, because `flotilla join` and `restore` do not touch a directory that has one.
     if (this.#openLog === undefined && !existsSync(directory)) assertMayCreateCluster(settings);
@@ -173,7 +156,14 @@ export class Boot {
       );
     const peers =
       recovered.identity === null
-        ? await this.#firstContacts({ api, raft: raftAddress, replica, learnedAddresses })
+        ? await firstContacts(settings, {
+            own: { api, raft: raftAddress, replica },
+            credentials: () => this.#credentials,
+            onAddress: (member, address) => void learnedAddresses.set(member, address),
+            onProgress: (text) => (this.progress = text),
+            signal: this.#abort.signal,
+            log: this.#log,
+          })
         : [];
     const formed = await formCluster({
       storage,
@@ -280,50 +270,6 @@ export class Boot {
     transport.renewSecrets(secrets);
     return transport;
   }
-
-  /** Returns the configured initial members, or the members from the join response. */
-  async #firstContacts(own: {
-    readonly api: string;
-    readonly raft: string;
-    readonly replica: string;
-    readonly learnedAddresses: Map<string, HostPort>;
-  }): Promise<SeedAddress[]> {
-    const { join, peers, nodeId, joinToken = null } = this.#settings;
-    if (join === null) {
-      const others = peers.filter(({ id }) => id !== nodeId).map(({ id }) => id);
-      this.progress = `waiting for ${others.join(', ')} to form the cluster`;
-      return peers.map(({ id, host, port }) => ({ name: id, host, port }));
-    }
-    for (;;) {
-      this.progress = `joining the cluster through ${formatHostPort(join)}`;
-      try {
-        const { version, clusterName, featureLevel: level = FEATURE_LEVEL } = this.#settings;
-        const { raft, api, replica } = own;
-        const request = { id: nodeId, raft, api, replica, version, clusterName, featureLevel: level };
-        const tls = nodeTlsOf(this.#credentials);
-        const response = await requestJoin({ api: join, token: joinToken, tls, request });
-        return response.members.flatMap(({ id, replica, raft }) => {
-          const address = parseHostPort(raft);
-          if (address === null || id === nodeId) return [];
-          own.learnedAddresses.set(replica, address);
-          return [{ name: id, ...address }];
-        });
-      } catch (error) {
-        const reason = joinErrorText(error);
-        this.progress = `cannot join yet: ${reason}`;
-        this.#log.warn({ reason }, 'cannot join yet');
-        await abortablePause(JOIN_RETRY_MS, this.#abort.signal);
-      }
-    }
-  }
-}
-
-function joinErrorText(error: unknown): string {
-  if (!(error instanceof FlotillaError)) return errorText(error);
-  // A node that is configured with hashed tokens only has no token to send.
-  const isToken = error.code === 'UNAUTHENTICATED' || error.code === 'FORBIDDEN';
-  const hint = isToken ? 'Set FLOTILLA_JOIN_TOKEN to a token with the role admin, and restart this node.' : error.hint;
-  return `${error.message}. ${hint}`;
 }
 
 function addressesOf({ members }: Successor): [string, HostPort][] {
@@ -334,25 +280,6 @@ function addressesOf({ members }: Successor): [string, HostPort][] {
 }
 
 /**
- * With another node's data, this process votes as that node but acts under its own name, and is never ready. It still
- * serves traffic, so refusing to start would turn an upgrade into an outage.
- */
-function reportDataOfOtherNode(owner: string, { nodeId, dataDir }: ControlSettings, log: Logger): void {
-  if (owner === nodeId) return;
-  const advice = `Set nodeId to ${owner} if this is that node; otherwise use its own data directory, or join with an empty one`;
-  log.error(`${dataDir} belongs to ${owner}, not to ${nodeId}, so this node cannot become ready. ${advice}`);
-}
-
-/** Rejects data that belongs to an external store. Without the store, the node would wait forever for its vote. */
-function rejectExternalStoreData({ snapshot, initialConf }: Recovered): void {
-  if (!(snapshot?.conf ?? initialConf).voters.includes(STORE_REPLICA)) return;
-  throw new RaftError(
-    'CONF_INVALID',
-    'the log of this node is in a database: set FLOTILLA_STORE as before. To leave the database, restore a backup',
-  );
-}
-
-/**
  * Keeps half a snapshot interval of entries, as the Raft defaults do. A follower that lags further receives the
  * snapshot.
  */
@@ -360,32 +287,6 @@ function snapshotPolicy(everyEntries: number | null): Pick<RaftNodeOptions, 'sna
   return everyEntries === null ? {} : { snapshots: { everyEntries, trailingEntries: everyEntries >> 1 } };
 }
 
-/**
- * Raises the commit index to the index that is active in the proxy threads, which is known to be committed and on this
- * disk. The previous control thread may have died before persisting the commit index. Without a quorum no peer could
- * supply it, and the proxy threads would be rolled back to an older state.
- */
-function withCommitted(recovered: Recovered, activeIndex: Index): Recovered {
-  const { hard, firstIndex, entries } = recovered;
-  const commit = Math.max(hard.commit, Math.min(activeIndex, firstIndex + entries.length - 1));
-  return { ...recovered, hard: { ...hard, commit } };
-}
-
 function transportTls({ raftTls }: Credentials): TransportTls | null {
   return raftTls === null ? null : { ca: raftTls.caPem, cert: raftTls.certPem, key: raftTls.keyPem };
-}
-
-function abortablePause(ms: number, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve, reject) => {
-    const stop = (): void => {
-      clearTimeout(timer);
-      reject(new Error('stopped'));
-    };
-    const timer = setTimeout(() => {
-      signal.removeEventListener('abort', stop);
-      resolve();
-    }, ms);
-    if (signal.aborted) stop();
-    else signal.addEventListener('abort', stop, { once: true });
-  });
 }
