@@ -34,7 +34,7 @@ export class BusyNotice {
     };
   }
 
-  /** The followers of a leader that has stepped down do not know that, and would keep waiting for it. */
+  /** A leader that has stepped down must not announce that it is busy, or its followers would postpone the election. */
   roleChanged(): void {
     const { role, term } = this.#runtime.role;
     if (role === 'leader') this.#ledTerm = term;

@@ -1,11 +1,16 @@
-/** Distinguishes a disk that hangs from a slow one. A slow disk only ends a leadership, see disk-watch.ts. */
+/**
+ * Distinguishes a disk that hangs from a slow one, which only makes a leader step down (see disk-watch.ts). A write of
+ * the log can wait for a long time behind other writes, such as the chunks of a snapshot. The disk therefore counts as
+ * hung only if the log's write is overdue and no write at all has finished for `DISK_HUNG_MS`.
+ */
 import { DISK_HUNG_MS } from './limits.ts';
 
 export class HangDetector {
   #isHung = false;
   #finishedCount = 0;
-  /** How overdue the log's write was when the disk last finished another one, such as a chunk of a snapshot. */
+  /** The part of the current write's delay that does not count, because the disk was still finishing other writes. */
   #excusedMs = 0;
+  /** The rest of that delay, during which the disk has finished nothing. */
   #waitedMs = 0;
 
   /** Stays true until a write finishes in time or none is left, so that a very slow disk does not flap. */
@@ -13,7 +18,10 @@ export class HangDetector {
     return this.#isHung;
   }
 
-  /** `overdueMs` is null if the log has no write in flight. `finishedCount` includes all other writes to the store. */
+  /**
+   * `overdueMs` is the delay of the log's current write, or null if there is none. `finishedCount` counts the finished
+   * writes of the whole store, not only those of the log.
+   */
   check(overdueMs: number | null, finishedCount: number): void {
     const hasFinished = finishedCount !== this.#finishedCount;
     this.#finishedCount = finishedCount;

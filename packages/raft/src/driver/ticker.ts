@@ -91,7 +91,7 @@ export class Ticker {
   /** The length of the stall that has not been recorded yet, or 0. */
   #gapMs(nowMs: number): number {
     if (!this.#running || nowMs - Math.max(this.#dueMs, this.#checkedAtMs) <= this.#heartbeatMs) return 0;
-    // The stall may have begun long before the timer was due.
+    // The event loop may have been blocked long before the timer was due, so the gap starts soon after it last ran.
     return nowMs - Math.max(this.#checkedAtMs, Math.min(this.#dueMs, this.#runningAtMs + HOUSEKEEPING_EVERY_MS));
   }
 
@@ -116,7 +116,8 @@ export class Ticker {
         this.#handlers.onHousekeeping(nowMs);
       }
       if (!this.#running) return;
-      // The handlers apply entries, which can be a stall too. An overdue timer reports it in the next turn.
+      // The handlers apply entries, which can block the event loop too. In that case the timer is set to a time in
+      // the past, so that the next turn reports the stall.
       const endMs = this.#clock.nowMs();
       const dueMs = this.#plan(endMs);
       this.#arm(endMs - nowMs > this.#heartbeatMs ? nowMs : dueMs);

@@ -154,13 +154,16 @@ class Analysis {
       }
   }
 
-  /** Reports one request of a previous route that now lacks its protection. `changed` limits the routes that may have it. */
+  /**
+   * Reports at most one request that a previous route protected, and that is served without that protection after the
+   * change. The route that serves it is called the taker. If `changed` is given, only those routes can be takers.
+   */
   *#losses(old: PlacedRoute, changed?: readonly PlacedRoute[]): Generator<RouteFinding> {
     const hasRuleToLose = isProtected(old.route) || this.#dropped.length > 0;
     if (!hasRuleToLose || this.#isExhausted) return;
     const now = this.#now.overlapping(old.set);
     const exceptions = [this.#listener, ...now.map(({ route }) => route)].flatMap(exceptionsOf);
-    // Either list has all routes that matter, so the shorter one is searched.
+    // A taker overlaps the old route, and is among the changed routes if these are given. The shorter list is searched.
     const candidates = changed !== undefined && changed.length < now.length ? changed : now;
     // No request of the old route gets past a route that matches them all.
     const lastAt = now.find(({ route }) => hidesRoute(route, old.route))?.at ?? Infinity;
@@ -184,6 +187,7 @@ class Analysis {
   /** Yields the example requests that went to `old`, go to `taker` now, and miss a rule there. */
   *#lossesTo(taker: PlacedRoute, old: PlacedRoute, { now, exceptions }: Surroundings): Generator<RouteFinding> {
     const missing = [...missingFilters(taker.route, old.route), ...this.#dropped].map(({ when = {} }) => when);
+    // A route that refuses everything protects its requests under any condition, even without a filter.
     if (refusesAll(old.route)) missing.push({});
     if (missing.length === 0) return;
     const before = this.#before.overlapping(coversRequests(old.set, taker.set) ? taker.set : old.set);

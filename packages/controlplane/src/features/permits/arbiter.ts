@@ -35,7 +35,7 @@ class Account {
   readonly stay: string;
   sequence = 0;
   acknowledged = 0;
-  /** The node is known to have been in the group at this time, or had nothing to report until then. */
+  /** The timeout of the node runs from this time, at which it was known to be in the group or needed no pings. */
   seenMs = -Infinity;
   reportMs = 0;
   demands: Demand[] = [];
@@ -104,7 +104,7 @@ export class Arbiter {
     }
     const account = this.#accounts.get(from);
     if (account?.stay !== stay) return this.#options.send(from, { type: 'dismiss', stay });
-    // The sender of a delayed report may have fallen back to its share since.
+    // The sender of a delayed report may have fallen back to its share, and be using the permits that it gives up here.
     if (claims.length > 0 && nowMs - stampMs > TIMEOUT_MS) return this.dismiss(from, nowMs);
     account.seenMs = claims.length > 0 || this.#mustPing(account) ? Math.max(account.seenMs, stampMs) : nowMs;
     account.reportMs = report.sentMs;
@@ -113,7 +113,7 @@ export class Arbiter {
     account.unacknowledged = account.unacknowledged.filter(({ sequence }) => sequence > report.sequence);
     for (const claim of claims) this.#ledger.record(from, claim);
     const claimed = new Set(claims.filter(([, limit]) => limit > 0).map(([slot]) => slot));
-    // The report does not include the grants that have crossed it.
+    // The node wrote the report before it received these grants, so they are applied to its claims and demands.
     for (const { slot, count } of account.unacknowledged) {
       if (claimed.has(slot)) this.#ledger.grant(from, slot, count);
       const demand = account.demands.find((each) => each.count > 0 && each.slots.includes(slot));
@@ -186,7 +186,10 @@ export class Arbiter {
       this.#ledger.stopWithholding();
   }
 
-  /** An excess arises if a lender leaves, groups merge or the limit falls. Whatever is cut too much is granted again. */
+  /**
+   * Lowers caps if they add up to more than the limit, as after a lender has left, groups have merged or the limit has
+   * fallen. Each node is cut by up to the whole excess, and the permits that this frees needlessly are granted again.
+   */
   #cutExcess(slot: number): void {
     const ledger = this.#ledger;
     const excess = -ledger.balance(slot);

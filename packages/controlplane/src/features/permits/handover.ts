@@ -15,7 +15,7 @@ import type { Entry, PoolStock, Stock } from './stock.ts';
 const QUIET_TRIPS_COUNT = 2;
 /** If requests are shorter than a round trip, only a lasting surplus is worth going below the node's share. */
 const SHORT_QUIET_TRIPS_COUNT = 32;
-/** The minimum stay of a permit that is in demand, and the lead in urgency that moves it. */
+/** A permit that is in demand stays for this many round trips. Only a lead in urgency of as many moves it. */
 const HOLD_TRIPS_COUNT = 4;
 const LEAD_MIN_MS = 20;
 /** A proxy thread has this long to use a granted permit before the permit can be taken from its queue again. */
@@ -103,7 +103,7 @@ export class Handover {
         headroom += Math.floor(entry.cap * HEADROOM_RATIO);
         held += entry.cap;
       }
-      // Another queue may take the idle permits, which changes no count of this one.
+      // Another queue may take the idle permits without any signal, so the demand must be computed again soon.
       if (idle > 0) this.recheckMs = Math.min(this.recheckMs, nowMs + LEAD_MIN_MS);
       if (waiting <= idle) return;
       const { pool } = entries[0] as Entry;
@@ -165,7 +165,7 @@ export class Handover {
     const { slot, pool, grantedMs } = entry;
     const holdMs = HOLD_TRIPS_COUNT * tripMs;
     const own = this.#waiting.has(entry) ? table.waitedMs(slot, nowMs) * weightOf(pool) : 0;
-    // With short requests, a queue that lacks permits grows long before it grows old.
+    // If requests are short, a lack of permits shows in the length of a queue sooner than in its waiting time.
     const isMuchLonger =
       pool.held > pool.share && recall.waitingCount > pool.held + 2 * table.waitingCount(slot, false);
     const leadMs = isMuchLonger ? 0 : holdMs + LEAD_MIN_MS;
@@ -192,7 +192,7 @@ export class Handover {
     return left < count;
   }
 
-  /** Must precede the reading of the entry's connections, so that no release goes unnoticed. */
+  /** Makes proxy threads signal the end of a request. Call it before reading the count, so that no end is missed. */
   #watch(entry: Entry): void {
     const { table } = this.#stock;
     this.#watched.getOrInsert(entry, RELEASE.report);

@@ -80,7 +80,10 @@ export class Ledger {
     return balance;
   }
 
-  /** What a new node lacks may be in use outside the group, unless another node has brought it from the same arbiter. */
+  /**
+   * Returns the balance without the permits that may be in use outside the group. A node that joins with less than its
+   * share has lent the rest, so that is withheld, unless the borrower has joined from the same previous arbiter too.
+   */
   grantable(slot: number): number {
     let balance = this.balance(slot) - (this.#olderLoans.get(slot) ?? 0);
     for (const [id, { counts }] of this.#lastingLoans)

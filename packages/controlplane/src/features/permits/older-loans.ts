@@ -25,7 +25,8 @@ export class OlderLoans {
     if (missedCount >= MISSED_MAX_COUNT || users.includes(peer)) this.#usage.delete(peer);
     else if (usage !== null) this.#usage.set(peer, usage);
     const older = holders.filter((id) => this.#usage.has(id) && !users.includes(id));
-    // The usage includes requests that only wait. Nothing more can be borrowed, so the lowest value is the closest.
+    // The reported usage also counts waiting requests, so it overestimates the loans. Older nodes cannot borrow any
+    // more, so the lowest value that has been seen is the best estimate.
     const before = older.join() === this.#peers ? this.counts : null;
     const loans = new Map<number, number>();
     for (const slot of before?.keys() ?? new Set(this.#usage.values().flatMap((each) => each.keys()))) {

@@ -50,7 +50,7 @@ class Stay {
   /** When the ping that is still unanswered was sent. */
   pingedMs = Infinity;
   mustPing = true;
-  /** Null if grants have changed the arbiter's copy. */
+  /** The demands that were last reported. Null after a grant, which the arbiter subtracts from its copy of them. */
   demands: readonly Demand[] | null = [];
 
   constructor(id: string, arbiter: string, { session, stampMs }: Offer, nowMs: number) {
@@ -104,11 +104,12 @@ export class Participant {
   configure(pools: Iterable<PoolLimit>, membership: Membership, nowMs: number): void {
     const hasNewHolders = membership.holders.join() !== this.#membership.holders.join();
     const mustRejoin = this.#stock.expire(nowMs) || hasNewHolders;
-    // A cluster that has grown may use a hub, and then no report would ever end the loans.
+    // A cluster that has grown may switch to a hub for its limits. Older nodes then stop reporting their usage to this
+    // node, and their loans would be withheld forever.
     if (hasNewHolders) this.#olderLoans = new OlderLoans();
     this.#membership = membership;
     this.#stock.configure(pools, membership.holders, nowMs);
-    // The reports end with the upgrade, so the loans must be recomputed for the new membership.
+    // A node stops reporting its usage once it is upgraded, so only this call removes its loans.
     this.onOlderUsage(this.#options.self, null);
     if (mustRejoin) {
       this.#resign();
@@ -118,7 +119,7 @@ export class Participant {
     this.#stepAtMs = nowMs;
   }
 
-  /** Needs no tick, because an arbiter that withholds permits ticks regularly. */
+  /** Records an older node's usage. It needs no `tick`, because an arbiter that withholds permits ticks regularly. */
   onOlderUsage(peer: string, usage: ReadonlyMap<number, number> | null): void {
     this.#olderLoans.update(peer, usage, this.#membership, (slot) => this.#stock.entries.get(slot)?.limit);
   }
@@ -184,9 +185,10 @@ export class Participant {
 
   nextStepMs(): number {
     const { table } = this.#options;
-    // A reserved permit is idle until the next step.
+    // A proxy thread has set a permit aside for another node. No request can use it until a step passes it on.
     if (table.isSignaled(RELEASE.reserve)) return 0;
-    // A holder that reaches no peer must still step. It is its own arbiter, whose order ends the pause of queue timeouts.
+    // Waiting requests pause their timeouts until an arbiter confirms that no permits are missing. A node that is cut
+    // off from the other holders is its own arbiter, so it must report its demands even though it has no links.
     const hasPeers = this.#linked.size > 0 || this.#membership.holders.length > 1;
     const isSignaled = table.isSignaled(RELEASE.report) && (hasPeers || this.#stock.deviating.size > 0);
     return Math.min(this.#pingAtMs(), Math.max(this.#pace.nextStepMs, isSignaled ? 0 : this.#stepAtMs));
@@ -245,7 +247,10 @@ export class Participant {
     this.#stepAtMs = nowMs;
   }
 
-  /** A peer has lost its arbiter. A node that sends nothing would not notice if that is its own too. */
+  /**
+   * Called on a sign that a peer has lost its arbiter, which may be this node's arbiter too. An idle node sends no
+   * pings and would not notice the loss, so it sends one.
+   */
   #checkArbiter(nowMs: number): void {
     if (this.#stay !== null && nowMs - this.#stay.answeredMs >= PING_MS) this.#stay.mustPing = true;
   }

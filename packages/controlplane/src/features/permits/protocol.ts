@@ -90,7 +90,7 @@ export interface Demand {
   count: number;
   /** When the oldest arrived. In a message, this is relative to the time of sending. */
   readonly sinceMs: number;
-  /** Is higher for nodes with few permits. In an overload, all queues are as old as their timeout, and age alone fails. */
+  /** Favors nodes with few permits. In an overload, age cannot rank demands, as all are as old as the timeout. */
   readonly weight: number;
 }
 

@@ -52,7 +52,7 @@ export class Stock {
   /** Never raises the cap of a known backend, because only an arbiter knows whether the permits are free. */
   configure(pools: Iterable<PoolLimit>, holders: readonly string[], nowMs: number): void {
     const { self, table } = this.#options;
-    // A process that has just started may have lent its shares before.
+    // A new process starts without permits, because peers may still use those that the previous process lent them.
     const isStarting = table.deadlineMs('fallback') === 0;
     const removed = new Map(this.entries);
     for (const { limit, slots } of pools) {
@@ -89,7 +89,7 @@ export class Stock {
       this.overdrawn.delete(entry);
       this.entries.delete(slot);
     }
-    // The new shares become visible only now, when the proxy threads use the caps instead.
+    // The fallback is postponed before the shares are written, or a proxy thread could use a larger share at once.
     table.setDeadline('fallback', nowMs + FALLBACK_MS);
     for (const { slot, share, limit } of this.entries.values()) {
       table.set(slot, 'share', share);
@@ -107,7 +107,8 @@ export class Stock {
 
   setCap(entry: Entry, cap: number): void {
     const { slot, share } = entry;
-    // A proxy thread counts its request and then reads the cap. With the opposite order here, one sees the other.
+    // A proxy thread counts its request and then reads the cap. Here the cap is written before the count is read, so
+    // either the thread sees the lower cap, or the claim includes its request.
     this.table.set(slot, 'cap', cap);
     const claim = Math.max(cap, this.openCount(slot));
     if (cap > entry.cap) this.table.wakeQueues(slot);
