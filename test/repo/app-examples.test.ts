@@ -31,7 +31,7 @@ test('validates a directory with all recipes without errors or warnings', async 
 });
 
 test('gives editors a schema that accepts every recipe and app of the manual', () => {
-  for (const text of [...RECIPES, ...blocksOf('apps.md')])
+  for (const text of [...RECIPES, ...blocksOf('apps.md'), ...blocksOf('../README.md')])
     expect(editorAccepts(parseYaml(text)), `${text}${JSON.stringify(editorAccepts.errors)}`).toBe(true);
 });
 
