@@ -350,7 +350,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The {{ $labels.use }} certificate {{ $labels.name }} expires within two weeks
-          description: Renew it (docs/operations.md, "Renew certificates").
+          description: Renew it (docs/credentials.md, "Renew certificates").
 
       - alert: FlotillaCertificateIncomplete
         expr: min by (job, name) (flotilla_certificate_chain_complete) == 0

@@ -1,4 +1,4 @@
-# Settings shared by all nodes that are set up by hand (docs/operations.md). The id and addresses of each are in node.env.
+# Settings shared by all nodes that are set up by hand (docs/setup.md). The id and addresses of each are in node.env.
 clusterName: shop
 dataDir: /var/lib/flotilla/data
 peers: { n1: '10.0.0.1:7500', n2: '10.0.0.2:7500', n3: '10.0.0.3:7500' }

@@ -1,5 +1,5 @@
 /**
- * Rotates an API token node by node, as docs/operations.md describes, while clients write through every node with
+ * Rotates an API token node by node, as docs/credentials.md describes, while clients write through every node with
  * wait=all. No write may be rejected or time out.
  */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';

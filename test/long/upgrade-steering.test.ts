@@ -233,7 +233,7 @@ describe.skipIf(!isPossible).each(CASES)('an upgrade from %s with %s', (_version
     for (const name of ['n2', 'n3']) await restart(name, REPOSITORY);
     await cluster.makeLeader('n1');
     await afterStep();
-    // The last node restarts in place, as docs/operations.md describes.
+    // The last node restarts in place, as docs/upgrades.md describes.
     rmSync(link);
     symlinkSync(REPOSITORY, link);
     const command = ['rolling-restart', '--nodes', 'n1', '--propagation', '0'];

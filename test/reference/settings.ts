@@ -10,7 +10,7 @@ const SEE_ALSO = `## See also
 
 | settings | page |
 |---|---|
-| \`peers\`, \`join\` | [add a node](../operations.md#add-a-node), [move a node](../operations.md#move-a-node-to-another-address) |
+| \`peers\`, \`join\` | [add a node](../nodes.md#add-a-node), [move a node](../nodes.md#move-a-node-to-another-address) |
 | \`leaveOnTerminate\`, \`forgetAfterMs\` | [autoscaling](../autoscaling.md) |
 | \`store…\` | [log in a database](../outside-log.md) |
 | \`bindAddress\` | [listener addresses](../configuration.md#addresses-of-listeners) |

@@ -59,5 +59,5 @@ test('reports the version of the installation in the metadata of the Pacemaker a
 test('names the pinned Node.js in the Dockerfile and the manual', () => {
   const images = new Set(read('Dockerfile').match(/(?<=^FROM )node:\S+/gm));
   expect([...images]).toEqual([expect.stringMatching(`^node:${Number.parseInt(NODE_VERSION, 10)}-`)]);
-  expect(/runs on Node\.js ([\d.]+\d)/.exec(read('docs/operations.md'))?.[1], 'docs/operations.md').toBe(NODE_VERSION);
+  expect(/runs on Node\.js ([\d.]+\d)/.exec(read('docs/setup.md'))?.[1], 'docs/setup.md').toBe(NODE_VERSION);
 });

@@ -71,7 +71,7 @@ async function log({ from, to, limit, output }: LogOptions, command: Command): P
   const { faults, firstIndex, lastIndex } = stored;
   if (faults.length === 0) return;
   const readable = lastIndex < firstIndex ? 'no entry is readable' : `readable up to entry ${lastIndex}`;
-  const hint = 'Do not start the node with this data. See "Replace or remove a node" in docs/operations.md.';
+  const hint = 'Do not start the node with this data. See "Replace or remove a node" in docs/nodes.md.';
   throw new CliError(EXIT.disk, `the store is damaged, ${readable}: ${faults.join('; ')}\n${hint}`);
 }
 

@@ -3,7 +3,7 @@ import type { CertificateAge } from '@flotilla/shared';
 import { type Family, type Labels, sample } from '../../metrics/exposition.ts';
 
 /**
- * The expiry time of each certificate. The alert rule is in docs/operations.md. During a CA rotation, two certificates
+ * The expiry time of each certificate. examples/production/alerts.yaml alerts on it. During a CA rotation, two certificates
  * may have the same name. Prometheus rejects duplicate samples, so the earlier expiry is reported.
  */
 export function expiryFamily(ages: readonly CertificateAge[]): Family {

@@ -82,7 +82,7 @@ function authorityOf({ credentials, links }: NodeServices): Authority {
   const { authority = null } = credentials.current;
   if (authority !== null && links.openLog === undefined) return authority;
   throw new FlotillaError('CONFLICT', 'this node cannot admit machines with join tokens', {
-    hint: 'That needs the setting tlsCaKey, which flotilla init writes, and no external store. See "Add a node" in docs/operations.md.',
+    hint: 'That needs the setting tlsCaKey, which flotilla init writes, and no external store. See "Add a node" in docs/nodes.md.',
   });
 }
 
