@@ -156,7 +156,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ),
   mutation(
     'leader ignores a later term in acknowledgements',
-    'core/raft.ts',
+    'core/receiving.ts',
     [
       'if (message.term > s.term && !handleHigherTerm(s, from, message)) return;',
       "if (message.term > s.term && (message.type === 'append-response' || !handleHigherTerm(s, from, message))) return;",
