@@ -3,28 +3,27 @@
  * so that bulk traffic never delays a heartbeat. It sends on these and receives on the connections that peers dialed.
  * Sends never block: without a connection or queue space, a message is dropped and counted, and Raft retries.
  */
-import { messageTag, readMessage, writeMessage } from '../codec/messages.ts';
+import { messageTag, writeMessage } from '../codec/messages.ts';
 import type { Lane } from '../core/effects.ts';
 import type { AppendRequest, Message } from '../core/messages.ts';
 import type { Index, ReplicaId, SnapshotMeta, Term } from '../core/types.ts';
 import { entryBytes } from '../codec/entries.ts';
-import { FormatError } from '../codec/bytes.ts';
 import type { PeerAddress, RaftMetrics, Transport, TransportHandlers } from '../driver/ports.ts';
 import { silentLogger, systemClock, systemRandom } from '../driver/system.ts';
+import { AcceptedConnections } from './accepted-connections.ts';
 import type { Connection } from './connection.ts';
-import { type Accepted, ConnectionWatch, pong } from './connection-watch.ts';
-import { serveFormation, requestFormation } from './formation-hello.ts';
+import { ConnectionWatch } from './connection-watch.ts';
+import { requestFormation } from './formation-hello.ts';
 import type { FormationState } from './formation-hello.ts';
-import { FrameType, MESSAGE_TAG_MAX } from './framing.ts';
 import { SESSION_BYTES } from './handshake.ts';
 import type { Hello } from './handshake.ts';
 import type { LocalIdentity } from './identity.ts';
 import { Incoming } from './incoming.ts';
 import * as limits from './limits.ts';
+import { OneOffConnections } from './one-off-connections.ts';
 import type { PeerContact, RefusalCode, TcpTransportOptions, TransportTls } from './options.ts';
-import { dialPeer } from './outgoing.ts';
-import type { DialTarget } from './outgoing.ts';
 import { Peer } from './peer.ts';
+import { PeerDirectory } from './peer-directory.ts';
 import { Refusals } from './refusals.ts';
 import { acceptSnapshot, streamSnapshot } from './snapshot-stream.ts';
 import { StallHeartbeats } from './stall-heartbeats.ts';
@@ -38,12 +37,9 @@ export class TcpTransport implements Transport {
   readonly #watch: ConnectionWatch;
   readonly #heartbeats: StallHeartbeats;
   readonly #peers = new Map<ReplicaId, Peer>();
-  readonly #accepted = new Set<Accepted>();
-  /** Functions that abort the one-off connections for snapshots and formation. */
-  readonly #oneOffConnections = new Set<() => void>();
-  #addresses: readonly PeerAddress[] = [];
-  /** Provisionally accepted members of a newer configuration, with its index. See {@link TcpTransport.setPeers}. */
-  readonly #provisional = new Map<ReplicaId, { readonly address: PeerAddress; readonly confIndex: Index }>();
+  readonly #directory: PeerDirectory;
+  readonly #accepted: AcceptedConnections;
+  readonly #oneOff: OneOffConnections;
   #handlers: TransportHandlers | null = null;
   #formation: ((caller: Hello) => FormationState) | null = null;
   #screen: (hello: Hello) => boolean = () => true;
@@ -70,7 +66,16 @@ export class TcpTransport implements Transport {
       random,
       refusals: new Refusals(options.logger ?? silentLogger, this.#metrics, clock.nowMs),
     };
-    this.#watch = new ConnectionWatch(clock, this.#peers, this.#accepted);
+    this.#directory = new PeerDirectory(this.#local);
+    this.#oneOff = new OneOffConnections(this.#local);
+    this.#accepted = new AcceptedConnections(this.#local, {
+      onMessage: (sender, message) => this.#handlers?.onMessage(sender.from, this.#watch.record(sender, message)),
+      // Only formation requests are admitted before `start` has set the handlers.
+      onSnapshotConnection: (connection, from) => acceptSnapshot(connection, from, this.#handlers as TransportHandlers),
+      onHeartbeatLane: (peer, isUp) => this.#handlers?.onHeartbeatLane?.(peer, isUp),
+      formationState: (caller) => this.#formation?.(caller) ?? null,
+    });
+    this.#watch = new ConnectionWatch(clock, this.#peers, this.#accepted.all);
     this.#heartbeats = new StallHeartbeats(this.#local, options);
     this.#incoming = new Incoming(this.#local, {
       screen: (hello) => this.#screen(hello),
@@ -90,7 +95,7 @@ export class TcpTransport implements Transport {
 
   /** All replicas that this node knows, including itself. */
   get members(): readonly ReplicaId[] {
-    return [this.#local.replica, ...this.#addresses.map((peer) => peer.replica)];
+    return [this.#local.replica, ...this.#directory.addresses.map((peer) => peer.replica)];
   }
 
   /** The connectivity to and from each peer. */
@@ -99,7 +104,7 @@ export class TcpTransport implements Transport {
     return reported.map(([replica, { addresses, control, bulk }]) => ({
       replica,
       reached: control.connection !== null,
-      heard: [...this.#accepted].some(({ hello }) => hello.from === replica && hello.channel === 'control'),
+      heard: this.#accepted.has(replica, 'control'),
       faults: addresses.failures,
       ...((control.isReplacing || bulk.isReplacing) && { isRenewing: true as const }),
     }));
@@ -148,7 +153,7 @@ export class TcpTransport implements Transport {
   #closeUnless(isTrusted: (connection: Connection) => boolean): void {
     this.#heartbeats.update();
     const dialed = [...this.#peers.values()].flatMap(({ control, bulk }) => [control, bulk]);
-    for (const { connection } of [...this.#accepted, ...dialed])
+    for (const { connection } of [...this.#accepted.all, ...dialed])
       if (connection !== null && !isTrusted(connection)) connection.close('local');
   }
 
@@ -184,21 +189,16 @@ export class TcpTransport implements Transport {
       },
     };
     this.#watch.postponeSearch();
-    this.setPeers(this.#addresses);
+    this.setPeers(this.#directory.addresses);
   }
 
   setPeers(peers: readonly PeerAddress[], confIndex: Index = this.#local.confIndex): void {
     this.#local.confIndex = confIndex;
-    for (const [replica, peer] of this.#provisional) if (peer.confIndex <= confIndex) this.#provisional.delete(replica);
-    const known = new Set(peers.map((peer) => peer.replica));
-    const provisional = [...this.#provisional.values()]
-      .map(({ address }) => address)
-      .filter(({ replica }) => !known.has(replica));
-    this.#addresses = [...peers, ...provisional].filter((peer) => peer.replica !== this.#local.replica);
+    this.#directory.update(peers, confIndex);
     if (this.#handlers === null || this.#closed) return;
-    const wanted = new Set(this.#addresses.map((peer) => peer.replica));
+    const wanted = new Set(this.#directory.addresses.map((peer) => peer.replica));
     for (const replica of this.#peers.keys()) if (!wanted.has(replica)) this.#drop(replica);
-    for (const address of this.#addresses) {
+    for (const address of this.#directory.addresses) {
       const peer = this.#peers.get(address.replica) ?? new Peer(this.#local, address, this.#handlers);
       this.#peers.set(address.replica, peer);
       peer.configure(address);
@@ -238,7 +238,7 @@ export class TcpTransport implements Transport {
   ): Promise<void> {
     const address = this.#peers.get(to)?.addresses.current;
     if (!address) throw new Error(`no address is known for ${to}`);
-    await this.#withConnection({ ...address, channel: 'snapshot', expected: to }, (connection) => {
+    await this.#oneOff.use({ ...address, channel: 'snapshot', expected: to }, (connection) => {
       connection.admit(limits.FRAME_CONTROL_MAX_BYTES, limits.QUEUE_BULK_MAX_BYTES);
       return streamSnapshot(connection, { term, meta, read }, this.#local.clock);
     });
@@ -246,7 +246,7 @@ export class TcpTransport implements Transport {
 
   /** Exchanges formation state with the node at this address. */
   askFormation(host: string, port: number, own: FormationState): Promise<FormationState> {
-    return this.#withConnection({ host, port, channel: 'formation', expected: '' }, (connection) => {
+    return this.#oneOff.use({ host, port, channel: 'formation', expected: '' }, (connection) => {
       connection.admit(limits.FRAME_CONTROL_MAX_BYTES, limits.FRAME_CONTROL_MAX_BYTES);
       return requestFormation(connection, own, this.#local.clock);
     });
@@ -258,36 +258,16 @@ export class TcpTransport implements Transport {
     this.#watch.stop();
     for (const peer of this.#peers.values()) peer.close();
     this.#peers.clear();
-    for (const cancel of [...this.#oneOffConnections]) cancel();
+    this.#oneOff.close();
     const closing = this.#incoming.close();
-    for (const { connection } of [...this.#accepted]) connection.end();
-    for (const { connection } of [...this.#accepted]) connection.socket.destroy();
+    this.#accepted.close();
     await Promise.all([closing, this.#heartbeats.close()]);
-  }
-
-  /** Runs `run` on a one-off connection, which is closed afterwards or when the transport closes. */
-  async #withConnection<T>(target: DialTarget, run: (connection: Connection) => Promise<T>): Promise<T> {
-    const { result, cancel } = dialPeer(this.#local, target);
-    let end = cancel;
-    const abort = (): void => end();
-    this.#oneOffConnections.add(abort);
-    try {
-      const { connection } = await result;
-      end = () => connection.close('local');
-      try {
-        return await run(connection);
-      } finally {
-        connection.end();
-      }
-    } finally {
-      this.#oneOffConnections.delete(abort);
-    }
   }
 
   #drop(replica: ReplicaId): void {
     this.#peers.get(replica)?.disconnect();
     this.#peers.delete(replica);
-    for (const accepted of [...this.#accepted]) if (accepted.hello.from === replica) accepted.connection.end();
+    this.#accepted.endFrom(replica);
   }
 
   #admit(hello: Hello): RefusalCode | null {
@@ -295,88 +275,25 @@ export class TcpTransport implements Transport {
     if (hello.channel === 'formation') return this.#formation === null ? 'BUSY' : null;
     if (this.#handlers === null || this.#local.clusterId === '') return 'BUSY';
     if (hello.clusterId !== this.#local.clusterId) return 'WRONG_CLUSTER';
-    if (!this.#addresses.some((peer) => peer.replica === hello.from) && !this.#admitProvisionally(hello))
-      return this.#isMember(hello.from) ? 'BUSY' : 'NOT_MEMBER';
-    return this.#claimIdentity(hello) ? null : 'IDENTITY_IN_USE';
-  }
-
-  /**
-   * Provisionally accepts an unknown, authenticated replica whose configuration is newer than the local one. It may be
-   * the leader, and the only source of that configuration. A removed replica never has a newer one. (Raft accepts
-   * messages from servers outside the configuration: §4.2.2 of the thesis.)
-   */
-  #admitProvisionally({ from, confIndex, host, port }: Hello): boolean {
-    if (confIndex <= this.#local.confIndex || this.#provisional.size >= limits.PROVISIONAL_PEERS_MAX_COUNT)
-      return false;
-    if (host === '' || port === 0 || port > limits.PORT_MAX) return false;
-    this.#provisional.set(from, { address: { replica: from, host, port }, confIndex });
-    this.setPeers(this.#addresses);
-    return true;
-  }
-
-  /** Returns false if another live process has this identity. Otherwise closes any stale connections that use it. */
-  #claimIdentity(hello: Hello): boolean {
-    const nowMs = this.#local.clock.nowMs();
-    const others = [...this.#accepted].filter(
-      (accepted) => accepted.hello.from === hello.from && accepted.hello.session !== hello.session,
-    );
-    const heldMs = limits.IDENTITY_HELD_MS + (this.#peers.get(hello.from)?.slackMs ?? 0);
-    if (others.some(({ connection }) => nowMs - connection.lastReceivedMs < heldMs)) return false;
-    for (const { connection } of others) connection.close('local');
-    return true;
-  }
-
-  #reportHeartbeatLane(peer: ReplicaId): void {
-    const isUp = this.#accepted.values().some(({ hello }) => hello.from === peer && hello.channel === 'heartbeat');
-    this.#handlers?.onHeartbeatLane?.(peer, isUp);
+    if (!this.#directory.has(hello.from)) {
+      if (!this.#directory.admitProvisionally(hello)) return this.#isMember(hello.from) ? 'BUSY' : 'NOT_MEMBER';
+      this.setPeers(this.#directory.addresses);
+    }
+    const slackMs = this.#peers.get(hello.from)?.slackMs ?? 0;
+    return this.#accepted.claimIdentity(hello, slackMs) ? null : 'IDENTITY_IN_USE';
   }
 
   #accept(connection: Connection, hello: Hello): void {
     const { from, channel } = hello;
-    const snapshot = channel === 'snapshot';
-    if (channel === 'heartbeat') connection.socket.setKeepAlive(true, limits.TCP_KEEP_ALIVE_MS);
-    const accepted: Accepted = { connection, hello, pongedMs: null };
-    this.#accepted.add(accepted);
-    if (channel === 'heartbeat') this.#reportHeartbeatLane(from);
-    const control = channel === 'control' || channel === 'formation';
-    connection.admit(
-      control ? limits.FRAME_CONTROL_MAX_BYTES : limits.FRAME_BULK_MAX_BYTES,
-      limits.FRAME_CONTROL_MAX_BYTES,
-    );
-    if (channel === 'formation') serveFormation(connection, () => this.#formation?.(hello) ?? null);
-    else if (snapshot) acceptSnapshot(connection, from, this.#handlers as TransportHandlers);
-    else this.#receive(accepted);
-    const { onFrame, onClosed } = connection.handlers;
-    connection.handlers = {
-      onFrame,
-      onClosed: (cause) => {
-        this.#accepted.delete(accepted);
-        if (channel === 'heartbeat') this.#reportHeartbeatLane(from);
-        if (cause === 'protocol') this.#local.refusals.note('PROTOCOL', 'in', { peer: from });
-        onClosed(cause);
-      },
-    };
+    this.#accepted.add(connection, hello);
     const peer = this.#peers.get(from);
     if (peer === undefined) return;
     const isConnected = peer.control.connection !== null;
     peer.addresses.setAdvertised({ host: hello.host, port: hello.port }, connection.socket.remoteAddress, isConnected);
     if (channel === 'control') peer.noteCertificate(peerFingerprint(connection.socket));
+    // A peer that has just connected is probably reachable, so the lanes to it need not wait for their backoff.
     peer.control.redialNow();
     peer.bulk.redialNow();
-  }
-
-  #receive(accepted: Accepted): void {
-    const { connection, hello } = accepted;
-    accepted.pongedMs = connection.lastReceivedMs;
-    connection.handlers = {
-      onFrame: (type, payload) => {
-        if (type === FrameType.ping) pong(accepted);
-        else if (type <= MESSAGE_TAG_MAX)
-          this.#handlers?.onMessage(hello.from, this.#watch.record(hello, readMessage(type, payload)));
-        else throw new FormatError(`frame ${type} on a message lane`);
-      },
-      onClosed: () => undefined,
-    };
   }
 }
 
