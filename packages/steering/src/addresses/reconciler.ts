@@ -96,9 +96,9 @@ export class AddressReconciler {
     const nowMs = this.#options.nowMs();
     const times = [...this.#tracked.values()].flatMap(({ state, schedule }) => [
       schedule.nextMs,
-      state.isHeld ? state.deadlineMs : Infinity,
+      state.isHeld ? state.lifetime.deadlineMs : Infinity,
       // An extension whose time has passed has failed, and waits for the next renewal.
-      state.present !== null && state.extensionMs > nowMs ? state.extensionMs : Infinity,
+      state.present !== null && state.lifetime.extensionMs > nowMs ? state.lifetime.extensionMs : Infinity,
     ]);
     const hasOrphan = this.states.some(({ entry, isHeld }) => entry.isOrphan && isHeld);
     const checkMs = hasOrphan ? nowMs + ORPHAN_CHECK_MS : Infinity;
@@ -142,7 +142,7 @@ export class AddressReconciler {
     // A pass for each of twenty renewals per second would be too much work with hundreds of addresses.
     const renewed = new Set(tokens);
     const states = this.states.filter(({ entry }) => renewed.has(entry.token));
-    if (!states.every((state) => state.wantsHold && state.gatedUntilMs !== null)) return true;
+    if (!states.every((state) => state.wantsHold && state.lifetime.gatedUntilMs !== null)) return true;
     for (const { cidr } of states) this.#options.gate.open(cidr.ip, untilMs);
     return false;
   }
@@ -178,9 +178,11 @@ export class AddressReconciler {
       const hasChanged = changes.map((change) => this.#apply(change)).includes(true);
       // Observe again even after a mere extension: if the process was paused before it, the lease may have expired.
       if (changes.length > 0) machine = this.#observe();
-      if (!hasChanged && !this.states.some((state) => state.present !== null && state.isOverdue)) break;
+      if (!hasChanged && !this.states.some((state) => state.present !== null && state.lifetime.isOverdue)) break;
     }
-    const gated = this.states.flatMap(({ cidr, coveredUntilMs: ms }) => (ms === null ? [] : [[cidr.ip, ms] as const]));
+    const gated = this.states.flatMap(({ cidr, lifetime: { coveredUntilMs } }) =>
+      coveredUntilMs === null ? [] : [[cidr.ip, coveredUntilMs] as const],
+    );
     this.#options.gate.reconcile(new Map(gated));
     if (!this.areAnnouncementsHeld) this.#announce();
     this.#release();
@@ -317,7 +319,7 @@ export class AddressReconciler {
         tracked.announced = location;
       }
       const link = foreign?.link ?? state.link;
-      const isDue = schedule.take(nowMs) && (foreign !== null || nowMs < state.deadlineMs);
+      const isDue = schedule.take(nowMs) && (foreign !== null || nowMs < state.lifetime.deadlineMs);
       if (link !== null && (isDue || this.#takesOverEarly(state, nowMs))) state.announceError = announce(ip, link);
     }
   }
