@@ -50,6 +50,7 @@ import { selectIo } from '../wire/io-loop.ts';
 import { AccessLog } from './access-log.ts';
 import { ControlLink } from './control-link.ts';
 import { Drain } from './drain.ts';
+import { ListenerReconciler } from './listener-reconciler.ts';
 import { LoginRequests } from './login-requests.ts';
 import { MemoryWatch } from './memory-watch.ts';
 import { outlierReports } from './outlier-reports.ts';
@@ -100,12 +101,7 @@ class ProxyThread {
   #quotas: Quotas | null = null;
   #load: LoadTable | null = null;
   readonly #conditions: { table: ConditionTable | null } = { table: null };
-  /** True while listeners are being reconciled. When that finishes, it runs again if the table has changed. */
-  #isReconciling = false;
-  /** True if the listeners must be reconciled even though the table is the same. */
-  #hasNewDiversion = false;
-  /** The table index in the last `active` message. */
-  #activeIndex = 0;
+  readonly #reconciler: ListenerReconciler;
 
   constructor(data: ProxyThreadData, supervisor: MessagePort, shed?: ShedThresholds) {
     this.#data = data;
@@ -122,28 +118,7 @@ class ProxyThread {
     this.#accessLog = new AccessLog(logFields, this.#timers, send);
     this.#spans = data.spans === true ? new SpanLog(this.#timers, send) : null;
     const clock = new LogClock(() => performance.now());
-    const sharedNowMs = (): number => sharedClockMs(performance.now());
-    const load = { changed: (slot: number) => this.#load?.changed(slot) };
-    const inputs = {
-      nowMs: () => this.#timers.nowMs,
-      logNowMs: () => clock.nowMs(),
-      random: Math.random,
-      zone: data.zone ?? '',
-      remoteLoad: () => this.#load?.current(sharedNowMs) ?? null,
-    };
-    this.#routing = new CurrentTable(
-      new RuntimeRegistry(
-        {
-          ...sharedCounts(data.memory, data.threadId),
-          load,
-          conditions: this.#conditions,
-          quotas: () => this.#openQuotas(),
-        },
-        retireUpstream,
-      ),
-      inputs,
-      clock,
-    );
+    this.#routing = this.#createRouting(clock);
     this.#pins = new SharedPinTable({
       pool: (name) => this.#routing.table().pools.get(name),
       logNowMs: () => clock.nowMs(),
@@ -163,6 +138,13 @@ class ProxyThread {
     this.#drain = new Drain(this.#listeners, context, (cutCount) =>
       this.#link.send({ type: 'drained', connections: cutCount }),
     );
+    this.#reconciler = new ListenerReconciler({
+      listeners: this.#listeners,
+      routing: this.#routing,
+      link: this.#link,
+      drain: this.#drain,
+      log: this.#log,
+    });
   }
 
   start(): void {
@@ -176,9 +158,32 @@ class ProxyThread {
       (message: SupervisorToProxy) => void this.#guarded(() => this.#fromSupervisor(message)),
     );
     const retry = this.#timers.after(REBIND_MS, () => {
-      if (this.#listeners.anyUnbound()) this.#reconcileListeners();
+      if (this.#listeners.anyUnbound()) this.#reconciler.reconcile();
       this.#timers.restart(retry, REBIND_MS);
     });
+  }
+
+  #createRouting(clock: LogClock): CurrentTable {
+    const data = this.#data;
+    const sharedNowMs = (): number => sharedClockMs(performance.now());
+    const load = { changed: (slot: number) => this.#load?.changed(slot) };
+    const inputs = {
+      nowMs: () => this.#timers.nowMs,
+      logNowMs: () => clock.nowMs(),
+      random: Math.random,
+      zone: data.zone ?? '',
+      remoteLoad: () => this.#load?.current(sharedNowMs) ?? null,
+    };
+    const registry = new RuntimeRegistry(
+      {
+        ...sharedCounts(data.memory, data.threadId),
+        load,
+        conditions: this.#conditions,
+        quotas: () => this.#openQuotas(),
+      },
+      retireUpstream,
+    );
+    return new CurrentTable(registry, inputs, clock);
   }
 
   #context(): DataplaneContext {
@@ -246,7 +251,7 @@ class ProxyThread {
         return;
       case 'stop':
         this.#listeners.stopAccepting();
-        this.#reportPorts();
+        this.#reconciler.reportPorts();
         this.#drain.begin(message.deadlineMs, (cutCount) => this.#exit(cutCount));
         return;
       default:
@@ -259,9 +264,7 @@ class ProxyThread {
     const { index, revision } = this.#routing.table();
     const { threadId } = this.#data;
     this.#link.send({ type: 'hello', threadId, index, revision, posted: this.#link.posted, io: this.#io });
-    for (const state of this.#listeners.states()) this.#link.send({ type: 'listener', ...state });
-    this.#reportPorts();
-    if (index > 0 && !this.#isReconciling) this.#link.send({ type: 'active', index, revision });
+    this.#reconciler.reportAll();
   }
 
   #fromControl(message: ControlToProxy): Promise<void> | void {
@@ -302,9 +305,7 @@ class ProxyThread {
         this.#tickets.replace(message.secrets);
         return;
       case 'diversion':
-        if (!this.#listeners.setDiversion(message.isEnabled)) return;
-        this.#hasNewDiversion = true;
-        return this.#reconcileListeners();
+        return this.#reconciler.setDiversion(message.isEnabled);
       case 'moved':
         return this.#listeners.endKeepAlive(new Set(message.ips));
       case 'client-counts':
@@ -338,49 +339,18 @@ class ProxyThread {
     return pool !== undefined && (backend === '' || pool.backend(backend) !== null);
   }
 
+  /** Applies a snapshot in steps. Each `yield` lets the thread serve traffic. */
   *#update(update: RoutingUpdate): Generator<void> {
-    for (const steps = this.#routing.update(update); ; yield) {
+    const steps = this.#routing.update(update);
+    for (;;) {
       const previous = this.#routing.table();
       const { done } = steps.next();
-      if (this.#routing.table().listeners !== previous.listeners) this.#reconcileListeners();
+      if (this.#routing.table().listeners !== previous.listeners) this.#reconciler.reconcile();
       // The new table already serves requests during the remaining steps.
       if (this.#routing.table() !== previous) yield* this.#reporter.reportRoutes();
       if (done === true) return;
+      yield;
     }
-  }
-
-  #reconcileListeners(): void {
-    if (this.#isReconciling || this.#drain.stopping) return;
-    this.#isReconciling = true;
-    this.#hasNewDiversion = false;
-    const table = this.#routing.table();
-    this.#listeners.reconcile(table).then(
-      () => this.#onReconciled(table.listeners),
-      (error: unknown) => {
-        this.#log.error({ err: error }, 'failed to update listeners');
-        this.#onReconciled(table.listeners);
-      },
-    );
-  }
-
-  #onReconciled(listeners: object): void {
-    this.#isReconciling = false;
-    this.#reportPorts();
-    // Deltas keep the same listeners object, so a different one means that a new snapshot has arrived.
-    if (this.#routing.table().listeners === listeners && !this.#hasNewDiversion) this.#announceActive();
-    else this.#reconcileListeners();
-  }
-
-  #reportPorts(): void {
-    const ports = this.#listeners.ports();
-    if (ports !== null) this.#link.send({ type: 'ports', ports });
-  }
-
-  #announceActive(): void {
-    const { index, revision } = this.#routing.table();
-    if (index === this.#activeIndex) return;
-    this.#activeIndex = index;
-    this.#link.send({ type: 'active', index, revision });
   }
 
   #exit(cutCount: number): void {
