@@ -24,7 +24,8 @@ import {
 import { PortGroup } from './ports/port-group.ts';
 import { type PlannedPort, PortPlanner } from './ports/port-planner.ts';
 import type { BlockedConnection } from './tcp/eviction.ts';
-import { type ListenerEnvironment, StreamListener } from './tcp/stream-listener.ts';
+import type { ListenerEnvironment } from './listener-environment.ts';
+import { StreamListener } from './tcp/stream-listener.ts';
 import { TcpDiversion } from './tcp/tcp-diversion.ts';
 import { TcpEndpoint } from './tcp/tcp-endpoint.ts';
 import { joinRanges } from './ports/thread-ports.ts';
@@ -180,11 +181,14 @@ export class ListenerSet {
   }
 
   blockedConnections(): BlockedConnection[] {
-    return this.#all().flatMap((listener) => (listener instanceof StreamListener ? listener.blockedConnections() : []));
+    return this.#all().flatMap((listener) =>
+      listener instanceof StreamListener ? listener.connections.blocked() : [],
+    );
   }
 
   countStalled(afterMs: number, untilMs: number): void {
-    for (const listener of this.#all()) if (listener instanceof StreamListener) listener.countStalled(afterMs, untilMs);
+    for (const listener of this.#all())
+      if (listener instanceof StreamListener) listener.connections.countStalled(afterMs, untilMs);
   }
 
   /** Destroys the remaining connections and returns their number. */

@@ -1,47 +1,33 @@
 /**
  * A TCP-based listener on one proxy thread. It admits connections from the sockets in `tcp-endpoint.ts`, identifies the
- * client, passes the connection to its protocol handler, and enforces connection age limits and drains.
+ * client, and passes the connection to its protocol handler. `open-connections.ts` acts on the open connections.
  *
  * A configuration change replaces only its table. A new listener is created only if it keeps none of its ports.
  */
 import { AccessList, CLIENT_DENIED } from '../../base/access-list.ts';
 import { CLIENT_BLOCKED } from '../../base/blocks.ts';
-import type { Endpoints, ListenerHandle, OpenRequest, TlsIdentity } from '../../base/connection.ts';
-import type { DataplaneContext } from '../../base/context.ts';
-import { Roster } from '../../base/roster.ts';
+import type { Endpoints, ListenerHandle, TlsIdentity } from '../../base/connection.ts';
 import type { ListenerStats } from '../../metrics/stats-recorder.ts';
 import { canonicalAddress, clientNetwork } from '../../routing/address.ts';
 import type { ListenerTable } from '../../routing/table.ts';
-import { resetNow } from '../../wire/delivery.ts';
 import type { Wire } from '../../wire/wire.ts';
-import type { Admission } from '../admission.ts';
 import { portMapping } from '../backend-port.ts';
 import { ClientQueue } from './client-queue.ts';
-import { blockedBytes, type BlockedConnection } from './eviction.ts';
+import { OpenConnections } from './open-connections.ts';
+import type { ListenerEnvironment } from '../listener-environment.ts';
 import { logRefusal } from '../stream-log.ts';
 import { peekServerName } from '../tls/peek-server-name.ts';
-import type { Protocols } from './protocols.ts';
 import { readProxyHeader } from './proxy-header-reader.ts';
 import { SocketEndpoints } from './socket-endpoints.ts';
 import { limitAge, type Tracked } from './tracked.ts';
 import { hostAuthority } from '../tls/host-authority.ts';
 import { TlsTermination } from '../tls/tls-termination.ts';
-import type { SessionTickets } from '../tls/tls-tickets.ts';
-import type { UdpSocketUse } from '../udp/udp-socket-use.ts';
-
-export interface ListenerEnvironment {
-  readonly context: DataplaneContext;
-  readonly admission: Admission;
-  readonly protocols: Protocols;
-  readonly tickets: SessionTickets;
-  readonly udpSockets: UdpSocketUse;
-}
 
 export class StreamListener implements ListenerHandle {
   readonly name: string;
   readonly stats: ListenerStats;
+  readonly connections: OpenConnections;
   readonly #environment: ListenerEnvironment;
-  readonly #connections = new Roster<Tracked>();
   readonly #tls: TlsTermination;
   readonly #access = new AccessList();
   readonly #queue: ClientQueue;
@@ -53,6 +39,7 @@ export class StreamListener implements ListenerHandle {
   constructor(table: ListenerTable, environment: ListenerEnvironment) {
     this.name = table.spec.name;
     this.stats = environment.context.stats.listener(this.name);
+    this.connections = new OpenConnections(environment.context, this.stats);
     this.#environment = environment;
     this.#table = table;
     this.#tls = new TlsTermination(this.name, environment.context.timers, environment.tickets);
@@ -66,7 +53,7 @@ export class StreamListener implements ListenerHandle {
   update(table: ListenerTable): string {
     const previous = this.#table;
     this.#table = table;
-    if (this.#access.update(table.spec)) this.#closeDenied();
+    if (this.#access.update(table.spec)) this.connections.cutDenied(this.#access);
     const { verificationKey } = this.#tls;
     const error = this.#configureTls();
     const needsVerification = Boolean(table.spec.tls?.clientCa) && verificationKey !== this.#tls.verificationKey;
@@ -74,7 +61,7 @@ export class StreamListener implements ListenerHandle {
     const key = JSON.stringify([protocol, proxyProtocol, maxHeaderBytes]) + this.#tls.settingsKey;
     // Connections share one string for as long as it is unchanged, because it can contain a large CA bundle.
     if (key !== this.#setupKey) this.#setupKey = key;
-    for (const tracked of this.#connections.all()) {
+    for (const tracked of this.connections.all()) {
       this.#endIfOutdated(tracked);
       if (needsVerification && tracked.accepted !== null) tracked.accepted.needsVerification = true;
       if (maxConnectionAgeMs !== previous.spec.maxConnectionAgeMs)
@@ -84,7 +71,10 @@ export class StreamListener implements ListenerHandle {
     return error;
   }
 
-  /** Raw streams and tunnels continue, because they cannot end without a loss. */
+  /**
+   * Makes the next HTTP response the last one if the current settings would set the connection up differently. Raw
+   * streams and tunnels continue, because they cannot end without losing data.
+   */
   #endIfOutdated({ accepted, setupKey }: Tracked): void {
     if (accepted === null) return;
     const { tls } = accepted;
@@ -106,7 +96,7 @@ export class StreamListener implements ListenerHandle {
   }
 
   get connectionCount(): number {
-    return this.#connections.count;
+    return this.connections.count;
   }
 
   /** Marks the listener as closing. Open connections continue until they are closed or destroyed. */
@@ -122,79 +112,29 @@ export class StreamListener implements ListenerHandle {
   resumeAccepting(): void {
     this.#removed = false;
     this.#tls.reopen();
-    for (const tracked of this.#connections.all())
-      if (tracked.accepted?.needsVerification === true) this.#cut(tracked, CLIENT_DENIED);
+    this.connections.cutUnverified();
   }
 
   closeConnections(): void {
-    for (const { connection } of this.#connections.all()) connection?.close();
+    this.connections.closeAll();
   }
 
   /** Tells the HTTP clients of these local addresses to open a new connection for later requests. */
   endKeepAlive(localIps: ReadonlySet<string>): void {
     const { protocol } = this.#table.spec;
-    if (protocol !== 'http' && protocol !== 'https') return;
-    for (const { socket, accepted } of this.#connections.all())
-      if (accepted !== null && localIps.has(canonicalAddress(socket.localAddress ?? ''))) accepted.hasMoved = true;
+    if (protocol === 'http' || protocol === 'https') this.connections.markMoved(localIps);
   }
 
-  blockedConnections(): BlockedConnection[] {
-    return this.#connections.all().flatMap((tracked) => {
-      const { accepted, connection, client } = tracked;
-      if (accepted === null || connection === null || client === null) return [];
-      const bytes = blockedBytes(accepted.socket, connection);
-      const evict = (): void => {
-        // After an orderly close, the kernel would keep the unsent data.
-        resetNow(accepted.socket);
-        this.#cut(tracked, 'overload');
-      };
-      return bytes === 0 ? [] : { client, bytes, evict };
-    });
-  }
-
-  countStalled(afterMs: number, untilMs: number): void {
-    const count = (request: OpenRequest): void => request.countStalled(afterMs, untilMs);
-    for (const { connection } of this.#connections.all()) connection?.forEachRequest?.(count);
-  }
-
-  /** Destroys all connections at the drain deadline. Counts the unfinished ones as errors and returns their number. */
   destroyConnections(): number {
-    let cutCount = 0;
-    for (const tracked of this.#connections.all())
-      if (tracked.connection?.isFinished?.() === true) tracked.connection.destroy('drain-deadline');
-      else {
-        this.#cut(tracked, 'drain-deadline');
-        cutCount++;
-      }
-    return cutCount;
+    return this.connections.destroyAll();
   }
 
-  /** Without this, a client could keep its access for as long as it keeps a connection open. */
-  #closeDenied(): void {
-    for (const tracked of this.#connections.all())
-      if (tracked.clientIp !== null && !this.#access.admits(tracked.clientIp)) this.#cut(tracked, CLIENT_DENIED);
-  }
-
-  /** Requests need no check of their own unless a trusted proxy sends them, because this closes all other connections. */
   closeBlocked(): void {
-    const { accept: mayBeProxied } = this.#table.spec.proxyProtocol;
-    for (const tracked of this.#connections.all()) {
-      const { socket, clientIp, connection } = tracked;
-      if (socket.destroyed) continue;
-      const isBlocked = this.#isBlocked(clientIp) || (mayBeProxied && this.#isBlocked(socket.remoteAddress ?? null));
-      if (isBlocked) this.#cut(tracked, CLIENT_BLOCKED);
-      else connection?.forEachRequest?.((request) => request.endIfBlocked());
-    }
+    this.connections.cutBlocked(this.#table.spec.proxyProtocol.accept);
   }
 
-  #isBlocked(ip: string | null): boolean {
-    return ip !== null && this.#environment.context.blocks?.has(ip) === true;
-  }
-
-  #cut({ connection, socket }: Tracked, reason: string): void {
-    this.stats.error(reason);
-    if (connection === null) socket.destroy();
-    else connection.destroy(reason);
+  #isBlocked(ip: string): boolean {
+    return this.#environment.context.blocks?.has(ip) === true;
   }
 
   #configureTls(): string {
@@ -233,8 +173,7 @@ export class StreamListener implements ListenerHandle {
       client: null,
       position: -1,
     };
-    this.#connections.add(tracked);
-    this.stats.open++;
+    this.connections.add(tracked);
     socket.on('close', () => this.#onClosed(tracked));
     const endpoints = new SocketEndpoints(socket, peerIp);
     // Waiting connections count toward the client's limit, so that one client cannot fill the queue.
@@ -254,6 +193,7 @@ export class StreamListener implements ListenerHandle {
 
   #onAdmitted(tracked: Tracked, peer: Endpoints): void {
     tracked.hasSlot = true;
+    // Only the client of a trusted proxy is still unknown. The PROXY header identifies it.
     if (tracked.clientIp !== null) return this.#onClientIdentified(tracked, peer);
     const { socket } = tracked;
     const limits = { timers: this.#environment.context.timers, timeoutMs: this.#table.spec.timeouts.headerMs };
@@ -266,7 +206,10 @@ export class StreamListener implements ListenerHandle {
     if (socket.isPaused()) socket.resume();
   }
 
-  /** The lists of the listener apply to the clients of a proxy, whereas a forced block also refuses the proxy itself. */
+  /**
+   * Resets the connection and returns false if the address is denied or blocked. A trusted proxy is exempt from the
+   * listener's access list, which applies to its clients, but not from blocks.
+   */
   #admitOrReset(socket: Wire, ip: string, isProxy = false): boolean {
     if (!isProxy) this.#environment.context.busiest.countConnection(ip, this.#table);
     const isBlocked = this.#isBlocked(ip);
@@ -278,17 +221,20 @@ export class StreamListener implements ListenerHandle {
 
   #onClosed(tracked: Tracked): void {
     const { admission } = this.#environment;
-    this.#connections.remove(tracked);
-    this.stats.open--;
-    const { accepted } = tracked;
-    const isUnused = accepted?.isUsed === false && accepted.tls !== null && this.#table.spec.protocol === 'https';
-    // A drain, an access list or a block closes connections that have nothing wrong with them.
-    const ip = isUnused && !this.closing() ? accepted.endpoints.clientIp : null;
-    if (ip !== null && this.#access.admits(ip) && !this.#isBlocked(ip)) this.stats.unused++;
+    this.connections.remove(tracked);
+    if (this.#wasLeftUnused(tracked)) this.stats.unused++;
     tracked.age?.cancel();
     if (tracked.hasSlot) admission.leaveListener(this.name);
     if (tracked.client !== null) admission.leaveClient(this.name, tracked.client);
     this.#queue.serve();
+  }
+
+  /** Whether a client completed the TLS handshake of an HTTPS connection, and then sent no request. */
+  #wasLeftUnused({ accepted }: Tracked): boolean {
+    if (accepted?.isUsed !== false || accepted.tls === null || this.#table.spec.protocol !== 'https') return false;
+    // A drain, an access list or a block closes connections that have nothing wrong with them.
+    const { clientIp } = accepted.endpoints;
+    return !this.closing() && this.#access.admits(clientIp) && !this.#isBlocked(clientIp);
   }
 
   /** Enforces the per-client limit. Returns false if it has closed the connection. */
@@ -315,6 +261,7 @@ export class StreamListener implements ListenerHandle {
     else this.#terminate(tracked, endpoints);
   }
 
+  /** Reads the ClientHello, and passes the connection through if a route matches its server name. */
   #passOrTerminate(tracked: Tracked, endpoints: Endpoints): void {
     const { socket } = tracked;
     const { timers } = this.#environment.context;
@@ -345,7 +292,7 @@ export class StreamListener implements ListenerHandle {
     const { context, protocols } = this.#environment;
     const { spec } = this.#table;
     if (spec.protocol === 'udp') return;
-    // The queue or the PROXY header paused the socket. Resume it first, because the protocol handler may pause it again.
+    // The queue or the PROXY header paused the socket. Resume it first, because the handler may pause it again.
     if (client.socket.isPaused()) client.socket.resume();
     const isPassedThrough = spec.protocol === 'https' && client.tls === null;
     tracked.accepted = {

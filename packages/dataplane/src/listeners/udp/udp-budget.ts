@@ -10,7 +10,7 @@ import {
   UDP_SOCKETS_FILES_RATIO,
   UDP_WAITING_MAX_BYTES,
 } from '../limits.ts';
-import type { ListenerEnvironment } from '../tcp/stream-listener.ts';
+import type { ListenerEnvironment } from '../listener-environment.ts';
 import { UdpResolver } from './udp-resolver.ts';
 
 export interface Evictable {

@@ -15,7 +15,7 @@ import {
 } from '../../wire/datagram-socket.ts';
 import { hasPktinfo, openPktinfoSocket } from '../../wire/pktinfo-socket.ts';
 import type { Endpoint, EndpointAddress, Target } from '../ports/endpoint.ts';
-import type { ListenerEnvironment } from '../tcp/stream-listener.ts';
+import type { ListenerEnvironment } from '../listener-environment.ts';
 import type { UdpListener, UdpSession } from './udp-listener.ts';
 import { slotOf, type UdpSocketUse } from './udp-socket-use.ts';
 

@@ -3,37 +3,26 @@
  * client port and local address gets a session with its own socket to one backend.
  *
  * SO_REUSEPORT hashes addresses and ports, so a client stays on one thread. A session ends when it is idle, has all its
- * expected replies, or is evicted (`udp-budget.ts`). With `udp.responses: 0` there are no sessions, and all clients
- * share one socket per backend.
+ * expected replies, or is evicted (`udp-budget.ts`). With `udp.responses: 0` there are no sessions, and
+ * `udp-one-way.ts` forwards the datagrams.
  */
 import { AccessList, CLIENT_DENIED } from '../../base/access-list.ts';
 import { CLIENT_BLOCKED } from '../../base/blocks.ts';
 import type { DataplaneContext } from '../../base/context.ts';
 import type { Timer } from '../../base/timers.ts';
-import type { DropReason, ListenerStats } from '../../metrics/stats-recorder.ts';
+import type { ListenerStats } from '../../metrics/stats-recorder.ts';
 import { canonicalAddress, clientNetwork } from '../../routing/address.ts';
-import type { ListenerTable, RouteTable } from '../../routing/table.ts';
-import { outcomeOf } from '../../upstream/ending.ts';
-import { recordOutcome } from '../../upstream/outcome.ts';
-import { isWithdrawn } from '../../upstream/selector.ts';
+import type { ListenerTable } from '../../routing/table.ts';
 import type { DatagramPeer } from '../../wire/datagram-socket.ts';
 import type { Admission } from '../admission.ts';
-import { UDP_ESTABLISHED_MS, UDP_LINGER_MS, UDP_REPLY_DUE_MS, UDP_SHARED_SOCKET_MS } from '../limits.ts';
-import type { ListenerEnvironment } from '../tcp/stream-listener.ts';
-import { logRefusal, logStream } from '../stream-log.ts';
+import { UDP_ESTABLISHED_MS, UDP_REPLY_DUE_MS } from '../limits.ts';
+import type { ListenerEnvironment } from '../listener-environment.ts';
 import { budgetOf, type UdpBudget } from './udp-budget.ts';
+import { LingeringSockets } from './udp-lingering.ts';
+import { OneWayForwarder } from './udp-one-way.ts';
+import { type Traffic, UdpRecorder } from './udp-recorder.ts';
 import { chooseTarget, FITNESS, fitnessOf, type UdpClient, type UdpTarget } from './udp-target.ts';
-import { UdpUpstream, type UpstreamFailure } from './udp-upstream.ts';
-
-/** The traffic between a client and one backend. It is counted as one request, with one access log entry. */
-interface Traffic {
-  readonly target: UdpTarget;
-  readonly startedMs: number;
-  bytesIn: number;
-  bytesOut: number;
-  /** True if the backend has refused a datagram, or its reply is overdue. */
-  hasFailed?: boolean;
-}
+import { UdpUpstream } from './udp-upstream.ts';
 
 interface Flow extends Traffic {
   readonly upstream: UdpUpstream;
@@ -42,13 +31,6 @@ interface Flow extends Traffic {
   /** Null unless the listener expects replies. */
   readonly replyDue: Timer | null;
   hasFailed: boolean;
-}
-
-interface SharedSocket {
-  readonly upstream: UdpUpstream;
-  /** The target of the latest datagram, whose route may be newer than the socket. */
-  target: UdpTarget;
-  sentCount: number;
 }
 
 export interface UdpSession extends UdpClient {
@@ -69,9 +51,9 @@ export class UdpListener {
   readonly #admission: Admission;
   readonly #sessions = new Set<UdpSession>();
   readonly #budget: UdpBudget;
-  /** The sockets for one-way datagrams, by backend and port. */
-  readonly #shared = new Map<string, SharedSocket>();
-  readonly #lingering = new Set<UdpUpstream>();
+  readonly #recorder: UdpRecorder;
+  readonly #lingering: LingeringSockets;
+  readonly #oneWay: OneWayForwarder;
   readonly #access = new AccessList();
   #table: ListenerTable;
   #removed = false;
@@ -79,18 +61,22 @@ export class UdpListener {
   constructor(table: ListenerTable, environment: ListenerEnvironment) {
     this.name = table.spec.name;
     this.#context = environment.context;
-    this.stats = this.#context.stats.listener(this.name);
+    this.#recorder = new UdpRecorder(table, this.#context);
+    this.stats = this.#recorder.stats;
     this.#admission = environment.admission;
     this.#budget = budgetOf(environment);
+    this.#lingering = new LingeringSockets(this.#context.timers, this.#budget);
+    this.#oneWay = new OneWayForwarder(this.#context, this.#budget, this.#recorder, this.#lingering);
     this.#table = table;
   }
 
   update(table: ListenerTable): string {
     this.#table = table;
+    this.#recorder.table = table;
     if (this.#access.update(table.spec))
       for (const session of this.#sessions) {
         if (this.#access.admits(session.client)) continue;
-        this.#countError(CLIENT_DENIED, session.flow.target.route);
+        this.#recorder.countError(CLIENT_DENIED, session.flow.target.route);
         this.#end(session, CLIENT_DENIED);
       }
     return '';
@@ -127,38 +113,37 @@ export class UdpListener {
   destroyConnections(): number {
     const count = this.#sessions.size;
     for (const session of this.#sessions) {
-      this.#countError('drain-deadline', session.flow.target.route);
+      this.#recorder.countError('drain-deadline', session.flow.target.route);
       this.#end(session);
     }
-    for (const { upstream } of this.#shared.values()) upstream.close();
-    for (const upstream of this.#lingering) upstream.close();
-    this.#shared.clear();
+    this.#oneWay.closeAll();
+    this.#lingering.closeAll();
     return count;
   }
 
   /** Forwards a datagram that has no session. Returns its new session, unless it needs none or was dropped. */
   accept(datagram: Buffer, peer: DatagramPeer, port: number, onEnd: () => void): UdpSession | null {
-    if (this.#removed) return this.#drop('no-listener');
+    if (this.#removed) return this.#recorder.drop('no-listener');
     const client = canonicalAddress(peer.ip);
-    if (this.#context.blocks?.has(client) === true) return this.#refuse(client, CLIENT_BLOCKED, null);
-    if (!this.#access.admits(client)) return this.#refuse(client, CLIENT_DENIED, null);
+    if (this.#context.blocks?.has(client) === true) return this.#recorder.refuse(client, CLIENT_BLOCKED, null);
+    if (!this.#access.admits(client)) return this.#recorder.refuse(client, CLIENT_DENIED, null);
     const { maxConnections, timeouts, udp } = this.#table.spec;
     if (udp?.responses === 0) return this.#forwardOneWay(datagram, { client, port });
     // RFC 768 allows source port 0, but no reply can be sent to it.
-    if (peer.port === 0) return this.#drop('source-port-zero');
-    if (this.#context.memory.pressure === 'refusing') return this.#refuse(client, 'overload', null);
+    if (peer.port === 0) return this.#recorder.drop('source-port-zero');
+    if (this.#context.memory.pressure === 'refusing') return this.#recorder.refuse(client, 'overload', null);
     if (this.#sessions.size >= this.#admission.share(maxConnections))
-      return this.#refuse(client, 'max-connections', null);
+      return this.#recorder.refuse(client, 'max-connections', null);
     const target = this.#choose({ client, port });
     if (target === null) return null;
     const network = clientNetwork(client);
     if (!this.#admission.enterClient(this.#table.spec, network)) {
       this.#context.limitCounters.connectionRefused(this.name, network);
-      return this.#refuse(client, 'max-connections-per-client', target.route);
+      return this.#recorder.refuse(client, 'max-connections-per-client', target.route);
     }
     if (!this.#budget.makeRoom()) {
       this.#admission.leaveClient(this.name, network);
-      return this.#refuse(client, 'no-socket', target.route);
+      return this.#recorder.refuse(client, 'no-socket', target.route);
     }
     const idle = this.#context.timers.after(timeouts.udpIdleMs, () => {
       this.#checkReplied(session.flow);
@@ -180,18 +165,16 @@ export class UdpListener {
       return;
     }
     const { target, repliesCount } = session.flow;
-    const fitness = fitnessOf(this.#context, this.#table, target, udp === undefined && repliesCount > 0);
+    const isStateful = udp === undefined && repliesCount > 0;
+    const fitness = fitnessOf(this.#context, this.#table, target, isStateful);
     if (fitness !== FITNESS.good) {
       const next = chooseTarget(this.#context, this.#table, session);
       if (typeof next !== 'string') {
-        // Otherwise each datagram would move the session between equally unusable backends.
-        if (
-          fitnessOf(this.#context, this.#table, next, false) > fitness &&
-          next.backend.runtime !== target.backend.runtime
-        )
-          this.#move(session, next);
+        // Only a fitter backend is worth a move. Otherwise each datagram would move the session between unusable ones.
+        const isFitter = fitnessOf(this.#context, this.#table, next, false) > fitness;
+        if (isFitter && next.backend.runtime !== target.backend.runtime) this.#move(session, next);
       } else if (fitness === FITNESS.gone) {
-        this.#refuse(session.client, next, target.route);
+        this.#recorder.refuse(session.client, next, target.route);
         return this.#end(session, 'backend-down');
       }
     }
@@ -199,57 +182,23 @@ export class UdpListener {
   }
 
   #choose(client: UdpClient): UdpTarget | null {
-    const target = chooseTarget(this.#context, this.#table, client, this.#blame);
-    return typeof target === 'string' ? this.#refuse(client.client, target, this.#table.matchSni('')) : target;
+    const target = chooseTarget(this.#context, this.#table, client, this.#recorder.blame);
+    return typeof target === 'string' ? this.#recorder.refuse(client.client, target, this.#table.matchSni('')) : target;
   }
 
   #forwardOneWay(datagram: Buffer, from: UdpClient): null {
     const target = this.#choose(from);
     if (target === null) return null;
-    const key = `${target.backend.runtime.key}|${target.port}`;
-    const shared = this.#shared.get(key) ?? this.#openShared(key, target);
-    if (shared === null) return this.#refuse(from.client, 'no-socket', target.route);
-    shared.target = target;
-    shared.sentCount++;
-    shared.upstream.send(datagram);
-    this.stats.bytesIn += datagram.length;
-    this.#record(from.client, { target, startedMs: this.#context.nowMs(), bytesIn: datagram.length, bytesOut: 0 }, '');
+    this.#oneWay.send(datagram, from.client, target);
     return null;
-  }
-
-  #openShared(key: string, target: UdpTarget): SharedSocket | null {
-    if (!this.#budget.makeRoom()) return null;
-    const openedMs = this.#context.nowMs();
-    const expiry = this.#context.timers.after(UDP_SHARED_SOCKET_MS, () => {
-      if (this.#shared.get(key) !== shared) return;
-      this.#shared.delete(key);
-      this.#linger(upstream);
-    });
-    const upstream = new UdpUpstream(this.#budget, target.backend.host, target.port, {
-      replied: () => this.#drop('unexpected-reply'),
-      dropped: this.#drop,
-      failed: (reason) => {
-        expiry.cancel();
-        if (this.#shared.get(key) === shared) this.#shared.delete(key);
-        this.#suspect(target, reason);
-        if (reason !== 'backend-unreachable') return;
-        // Hosts send only about one ICMP error per second, so on a new socket it stands for all datagrams so far.
-        const lostCount = this.#context.nowMs() - openedMs < UDP_ESTABLISHED_MS ? shared.sentCount : 1;
-        this.stats.route(shared.target.route).backendFailed(target.backend.pool, lostCount);
-        this.stats.backend(target.backend.pool, target.backend.id).failed(reason, lostCount);
-      },
-    });
-    const shared: SharedSocket = { upstream, target, sentCount: 0 };
-    this.#shared.set(key, shared);
-    return shared;
   }
 
   #openFlow(target: UdpTarget, session: () => UdpSession): Flow {
     const upstream = new UdpUpstream(this.#budget, target.backend.host, target.port, {
       replied: (reply) => this.#reply(session(), flow, reply),
-      dropped: this.#drop,
+      dropped: this.#recorder.drop,
       failed: (reason) => {
-        this.#suspect(target, reason);
+        this.#recorder.suspect(target, reason);
         if (session().flow !== flow) return;
         this.stats.error(reason);
         if (reason === 'backend-unreachable') this.#countFailed(flow);
@@ -286,8 +235,6 @@ export class UdpListener {
     flow.hasFailed = true;
   }
 
-  readonly #blame = (route: RouteTable, pool: string): void => this.stats.route(route).blame(pool);
-
   #send(session: UdpSession, datagram: Buffer): void {
     const { flow } = session;
     this.stats.bytesIn += datagram.length;
@@ -312,10 +259,8 @@ export class UdpListener {
   #markUsed({ idle, flow }: UdpSession): void {
     const { timers } = this.#context;
     timers.restart(idle, this.#table.spec.timeouts.udpIdleMs);
-    this.#budget.markUsed(
-      flow.upstream,
-      flow.repliesCount === 0 || this.#context.nowMs() - flow.startedMs < UDP_ESTABLISHED_MS,
-    );
+    const isEvictable = flow.repliesCount === 0 || this.#context.nowMs() - flow.startedMs < UDP_ESTABLISHED_MS;
+    this.#budget.markUsed(flow.upstream, isEvictable);
   }
 
   #move(session: UdpSession, target: UdpTarget): void {
@@ -323,64 +268,9 @@ export class UdpListener {
     session.flow = this.#openFlow(target, () => session);
     previous.replyDue?.cancel();
     previous.target.backend.runtime.end();
-    this.#record(session.client, previous, 'session-moved');
+    this.#recorder.record(session.client, previous, 'session-moved');
     if (this.#budget.isFull) previous.upstream.close();
-    else this.#linger(previous.upstream);
-  }
-
-  #linger(upstream: UdpUpstream): void {
-    this.#budget.markUsed(upstream, true);
-    this.#lingering.add(upstream);
-    this.#context.timers.after(UDP_LINGER_MS, () => {
-      this.#lingering.delete(upstream);
-      upstream.close();
-    });
-  }
-
-  #suspect({ backend, port }: UdpTarget, reason: UpstreamFailure): void {
-    // Any client can send to a port of a range that the backend does not use at the moment.
-    if (reason === 'backend-unreachable' && port === backend.port)
-      recordOutcome(this.#context, backend, reason, { suspectMs: this.#table.spec.timeouts.udpIdleMs });
-  }
-
-  readonly #drop = (reason: DropReason, count = 1): null => {
-    this.#context.stats.dropped(this.name, reason, count);
-    return null;
-  };
-
-  #refuse(client: string, reason: DropReason, route: RouteTable | null): null {
-    logRefusal(this.#context, this.#table.spec, client, reason);
-    this.#countError(reason, route);
-    return this.#drop(reason);
-  }
-
-  #countError(reason: string, route: RouteTable | null): void {
-    this.stats.error(reason);
-    if (route !== null) this.stats.route(route).streamError(outcomeOf({ phase: 'stream', reason }));
-  }
-
-  #record(client: string, { target, startedMs, bytesIn, bytesOut, hasFailed }: Traffic, reason: string): void {
-    const { backend, route } = target;
-    const isUnanswered = reason === '' && hasFailed === true && bytesOut === 0;
-    const outcome = outcomeOf({
-      phase: 'stream',
-      reason: isUnanswered ? 'upstream-timeout' : reason,
-      isWithdrawn: reason !== '' && isWithdrawn(this.#context, backend),
-    });
-    this.stats.request(backend.pool, backend.id, 0, this.#context.nowMs() - startedMs).attempt(outcome);
-    this.stats.route(route).request(backend.pool, 0, 0);
-    const ended = {
-      client,
-      serverName: '',
-      reason,
-      outcome,
-      pool: backend.pool,
-      backend: backend.id,
-      startedMs,
-      bytesIn,
-      bytesOut,
-    };
-    logStream(this.#context, this.#table.spec, ended);
+    else this.#lingering.add(previous.upstream);
   }
 
   #end(session: UdpSession, reason = ''): void {
@@ -392,7 +282,7 @@ export class UdpListener {
     flow.target.backend.runtime.end();
     this.#admission.leaveClient(this.name, session.network);
     this.stats.open--;
-    this.#record(session.client, flow, reason);
+    this.#recorder.record(session.client, flow, reason);
     session.onEnd();
   }
 }
