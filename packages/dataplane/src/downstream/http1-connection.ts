@@ -39,7 +39,7 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
   readonly #watch: Timer;
   #pipeline: RequestPipeline | null = null;
   #state: number = STATE.head;
-  /** The head of which a part has arrived. */
+  /** A request head that has arrived only in part. */
   #input: HeadInput<RequestHead> | null = null;
   /** True if the current request has `Connection: close`. */
   #isLastRequest = false;
@@ -223,7 +223,7 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
     this.accepted.isUsed = true;
     const input = this.#input ?? new HeadInput<RequestHead>();
     const before = input.raw.length;
-    // The first read is below any limit, so most requests need no lookup.
+    // The first read is smaller than any `maxHeaderBytes`, so most requests need not look that setting up.
     if (before > 0) input.maxBytes = this.listener().spec.maxHeaderBytes;
     const taken = Math.min(length - start, before === 0 ? FIRST_READ_BYTES : HEAD_MAX_BYTES);
     input.feed(buffer, start, start + taken);

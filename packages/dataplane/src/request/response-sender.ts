@@ -30,7 +30,7 @@ import {
 import { endWait } from './route-counts.ts';
 import { STATE } from './states.ts';
 
-/** Responses can wait for space, so they leave the rest to requests, which would fail. */
+/** The share of the spool disk for responses. They can wait for space, whereas a request would fail without it. */
 const DISK_SHARE = 0.5;
 const TRANSFORM_FAILED = 'a filter failed to transform a body';
 

@@ -53,7 +53,7 @@ export class UpstreamConnection implements UpstreamHandle {
   isPrivate = false;
   #state: number = STATE.connecting;
   #user: UpstreamUser | null;
-  /** The head of which a part has arrived. */
+  /** A response head that has arrived only in part. */
   #input: HeadInput<ResponseHead> | null = null;
   #framing: BodyFraming = 'none';
   #bodyLeft = 0;

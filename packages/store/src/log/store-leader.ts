@@ -73,6 +73,7 @@ export class StoreLeader implements Transport {
   readonly time = new LogTime();
   readonly health: StoreHealth;
   #knowsLogTime = false;
+  /** Set when the node has rejected entries, so that the loop pauses before it sends them again. */
   #isRefused = false;
 
   constructor(options: StoreLeaderOptions) {
