@@ -2,7 +2,8 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
-import { ApiClient, ApiError, UnknownOutcomeError, UnreachableError } from './api-client.ts';
+import { ApiClient } from './api-client.ts';
+import { ApiError, UnknownOutcomeError, UnreachableError } from './errors.ts';
 import { parseServers } from './servers.ts';
 
 type Handler = (request: IncomingMessage, response: ServerResponse) => void;

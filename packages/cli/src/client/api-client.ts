@@ -3,7 +3,7 @@
  * cannot have taken effect, or if the caller marks it as safe to repeat.
  */
 import type { IncomingMessage } from 'node:http';
-import type { ApiResponse, Endpoint, ErrorResponse, ListName } from '@flotilla/shared';
+import type { ApiResponse, Endpoint, ListName } from '@flotilla/shared';
 import type { HttpResponse } from '@flotilla/shared/runtime';
 import {
   DOCUMENT_CHARS_PER_MS,
@@ -14,7 +14,10 @@ import {
 } from '../limits.ts';
 import { Deadline, poll } from '../wait.ts';
 import { type EndpointArgs, type Query, resolveEndpoint, withQuery } from './endpoint.ts';
+import { ApiError, UnknownOutcomeError, UnreachableError } from './errors.ts';
 import { exchange, ExchangeError, type ExchangeRequest, open } from './exchange.ts';
+import { isNode, parseError, parseResponse } from './response-body.ts';
+import { parseEvents, type ServerEvent } from './server-events.ts';
 
 export interface ApiClientOptions {
   readonly servers: readonly URL[];
@@ -60,48 +63,6 @@ export interface ApiResult<T> {
   /** Staleness of a local read, or null if the node does not report it. */
   readonly staleMs: number | null;
   readonly server: string;
-}
-
-export interface ServerEvent {
-  readonly event: string;
-  readonly data: string;
-  readonly id: string;
-}
-
-/** An error response from the API. */
-export class ApiError extends Error {
-  readonly status: number;
-  readonly code: string;
-  readonly hint: string;
-  readonly details: ErrorResponse['error']['details'];
-
-  constructor(status: number, text: string) {
-    const error = parseError(text);
-    super(String(error.message ?? `HTTP ${status}`));
-    this.name = 'ApiError';
-    this.status = status;
-    this.code = String(error.code ?? `HTTP_${status}`);
-    this.hint = String(error.hint ?? '');
-    this.details = Array.isArray(error.details)
-      ? error.details.map((detail) => ({ path: String(detail?.path ?? ''), message: String(detail?.message ?? '') }))
-      : [];
-  }
-}
-
-/** None of the servers could be reached. */
-export class UnreachableError extends Error {
-  constructor(errors: readonly string[]) {
-    super(`no server is reachable:\n${[...new Set(errors)].map((message) => `  ${message}`).join('\n')}`);
-    this.name = 'UnreachableError';
-  }
-}
-
-/** A write was sent but no response arrived, so it may or may not have taken effect. */
-export class UnknownOutcomeError extends Error {
-  constructor(message: string) {
-    super(`${message}; the change may have been applied, so check before you retry`);
-    this.name = 'UnknownOutcomeError';
-  }
 }
 
 export class ApiClient {
@@ -342,12 +303,6 @@ const timeoutMs = ({ yaml = '' }: ApiCall): number => RESPONSE_TIMEOUT_MS + yaml
 const isRetryable = (response: HttpResponse): boolean =>
   response.status === 503 && parseError(response.text).code !== undefined;
 
-/**
- * Parses JSON from a node without validating it. The types describe the current version, so callers need a fallback for
- * each field that an older node does not send (see test/compatibility).
- */
-export const parseResponse = <T>(text: string): T => JSON.parse(text) as T;
-
 function toResult<T>(response: HttpResponse, server: URL): ApiResult<T> {
   if (response.status < 200 || response.status > 299) throw new ApiError(response.status, response.text);
   const { etag, 'x-flotilla-stale-ms': stale } = response.headers;
@@ -358,40 +313,4 @@ function toResult<T>(response: HttpResponse, server: URL): ApiResult<T> {
     revision: etag === undefined ? null : etag.replace(/^W\//, '').replaceAll('"', ''),
     server: server.host,
   };
-}
-
-/** Returns true if the text is a node's response to `GET /live`, or an error in the API's format. */
-function isNode(text: string): boolean {
-  if (parseError(text).code !== undefined) return true;
-  try {
-    return parseResponse<Partial<ApiResponse<'GET /live'>> | null>(text)?.live === true;
-  } catch {
-    return false;
-  }
-}
-
-/** Any field may be missing, because the text can come from a server that is not a node. */
-function parseError(text: string): Partial<ErrorResponse['error']> {
-  try {
-    return parseResponse<Partial<ErrorResponse> | null>(text)?.error ?? {};
-  } catch {
-    return {};
-  }
-}
-
-async function* parseEvents(chunks: AsyncIterable<string>): AsyncGenerator<ServerEvent> {
-  let rest = '';
-  for await (const chunk of chunks) {
-    const blocks = (rest + chunk).split('\n\n');
-    rest = blocks.pop() ?? '';
-    for (const block of blocks) {
-      const fields: Record<string, string> = {};
-      for (const line of block.split('\n')) {
-        const colon = line.indexOf(':');
-        if (colon > 0) fields[line.slice(0, colon)] = line.slice(colon + 1).trimStart();
-      }
-      const { event = 'message', data = '', id = '' } = fields;
-      if (data !== '' || id !== '') yield { event, data, id };
-    }
-  }
 }

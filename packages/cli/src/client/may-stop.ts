@@ -7,7 +7,8 @@ import { conditionOf, isOnlyDrained, isWitness, type MemberStatus } from '@floti
 import { clusterFacts, spareObstacle } from '@flotilla/shared/spare';
 import { MAY_STOP_POLL_MS } from '../limits.ts';
 import { Deadline, poll } from '../wait.ts';
-import { type ApiClient, ApiError } from './api-client.ts';
+import type { ApiClient } from './api-client.ts';
+import { ApiError } from './errors.ts';
 import { LOCAL_READ, type MayLack } from './endpoint.ts';
 
 export interface StopDecision {

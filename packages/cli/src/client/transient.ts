@@ -1,5 +1,5 @@
 /** Defines the errors that a command may wait through. */
-import { ApiError, UnknownOutcomeError, UnreachableError } from './api-client.ts';
+import { ApiError, UnknownOutcomeError, UnreachableError } from './errors.ts';
 
 /**
  * Whether the request failed because a node, the leader or a gateway in between is unavailable for now. A write may
