@@ -9,7 +9,8 @@ import { computeBaseline } from './baseline.ts';
 import type { GuardBaseline, GuardDecision, GuardVerdict } from './commands.ts';
 import type { Report } from './series.ts';
 import { sumReports } from './sum-reports.ts';
-import { type BindErrors, Watch } from './watch.ts';
+import type { BindErrors } from './outages.ts';
+import { Watch } from './watch.ts';
 
 export type GuardProposal =
   | Omit<GuardBaseline, 'v'>
