@@ -12,7 +12,8 @@ import {
   OBSERVE_SOON_MS,
 } from '../../limits.ts';
 import { type BackendKey, backendKey, clusterLevel, type ReadonlyState } from '../../state-machine/index.ts';
-import type { Opinion, Prober } from './prober.ts';
+import type { Opinion } from './opinion.ts';
+import type { Prober } from './prober.ts';
 import { checkId, hasFailureKinds, hasStrictObservations } from './state/checks.ts';
 import type { ObservationInput, Observe } from './state/commands.ts';
 

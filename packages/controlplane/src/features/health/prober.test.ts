@@ -8,7 +8,8 @@ import type { HealthSpec } from '@flotilla/shared';
 import { CERTIFICATE_ONE, forgetNames, resolveName, waitFor } from '@flotilla/shared/testing';
 import { afterEach, describe, expect, it } from 'vitest';
 import { probe } from './probe.ts';
-import { type Opinion, Prober } from './prober.ts';
+import type { Opinion } from './opinion.ts';
+import { Prober } from './prober.ts';
 import type { ProbeResult, ProbeTarget } from './target.ts';
 
 const closers: (() => void)[] = [];

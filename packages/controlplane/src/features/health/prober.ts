@@ -1,35 +1,25 @@
 /**
- * Schedules the probes of all backends and derives this node's own opinion of each. Opinions are local. They are
- * reported through `onOpinion`, and observer.ts turns them into observations.
+ * Schedules the probes of all backends and keeps this node's own opinion of each (see opinion.ts). Opinions are local.
+ * They are reported through `onOpinion`, and observer.ts turns them into observations.
  *
- * The first probe runs immediately and sets the initial opinion, so that a new node or backend needs only one probe.
- * After that, and for a backend that the cluster has found down, the pool's thresholds apply.
+ * The first probe runs immediately. A failure of a healthy backend is rechecked after a fifth of the interval, so
+ * detection takes about one interval instead of several. Recovery uses the full interval, because operators rely on its
+ * duration. Jitter keeps the nodes from probing in lockstep.
  *
- * A failure of a healthy backend is rechecked after a fifth of the interval (a
- * soft state, in Nagios terms), so detection takes about one interval instead of several. Recovery uses the full
- * interval, because operators rely on its duration. Jitter keeps the nodes from probing in lockstep.
- *
- * A backend that is starting has not failed, so one pass brings it up. Its probes back off from `STARTING_RETRY_MS` to
- * the interval, which adds at most a fifth to the time of its start.
+ * The probes of a backend that is starting back off from `STARTING_RETRY_MS` to the interval, which adds at most a fifth
+ * to the time of its start.
  */
 import { nearestAlignedMs } from '@flotilla/shared/runtime';
 import { PROBE_JITTER_RATIO, PROBE_LATE_MS } from '../../limits.ts';
 import { SERVER_FULL } from './attempt.ts';
 import { type Deadline, Deadlines } from './deadlines.ts';
 import { type LateMemory, type WeighedResult, weighLateness } from './late-checks.ts';
+import { type Opinion, type OpinionMemory, type PriorHealth, UNREACHABLE_CODES, updateOpinion } from './opinion.ts';
 import { NO_SOCKET, probe } from './probe.ts';
 import { ProbeQueue } from './probe-queue.ts';
-import { failureKind, rememberRole, type RoleMemory } from './role-memory.ts';
-import type { ObservationInput } from './state/commands.ts';
+import { rememberRole } from './role-memory.ts';
 import type { VerdictRow } from './state/tables.ts';
 import type { ProbeResult, ProbeTarget } from './target.ts';
-
-export interface Opinion extends ObservationInput {
-  readonly intervalMs: number;
-  readonly check: number;
-  /** Set if the probe got no response at all, which may be the fault of this node's own network. */
-  readonly isUnreachable?: true;
-}
 
 export interface ProberOptions {
   /** Called when an opinion is first formed, when it changes, and when the reason or kind of a failure changes. */
@@ -58,25 +48,13 @@ export interface ProberOptions {
   readonly random?: () => number;
 }
 
-interface TargetState extends RoleMemory, LateMemory {
+interface TargetState extends OpinionMemory, LateMemory {
   /** True if the last opinion from a previous check of the same address was a failure. */
   hadFailed: boolean;
-  /** When this node began to check a starting backend; null after its first pass, and for other backends. */
-  startingSinceMs: number | null;
-  /** The cluster forgets this as soon as the backend is up on other nodes. */
+  /** How the backend has joined the traffic. The cluster forgets that as soon as the backend is up on other nodes. */
   joining: VerdictRow['joining'];
   target: ProbeTarget;
   opinion: Opinion | null;
-  /** True from a pause of this node until new results have confirmed or changed the opinion. */
-  isStale: boolean;
-  /** The `detail` last passed to `onOpinion`. */
-  reportedDetail: string;
-  /** Number of consecutive results that contradict the opinion. */
-  streak: number;
-  /** Number of consecutive results that agree with the opinion, but have another kind of failure. */
-  kindStreak: number;
-  /** True if the last result was a failure of a backend that is known to be up, and there was no opinion yet. */
-  isFalling: boolean;
   /** When the next probe is due; null before the first one has ended. */
   next: Deadline<TargetState> | null;
   /** Cancels the running probe, if there is one. */
@@ -85,16 +63,7 @@ interface TargetState extends RoleMemory, LateMemory {
   cancelExtra: (() => void) | null;
 }
 
-const UNREACHABLE_CODES = new Set([
-  'ETIMEDOUT',
-  'ENETUNREACH',
-  'ENETDOWN',
-  'EHOSTUNREACH',
-  'EADDRNOTAVAIL',
-  'EAI_AGAIN',
-  'ENOTFOUND',
-]);
-const softIntervalRatio = 0.2;
+const SOFT_INTERVAL_RATIO = 0.2;
 const STARTING_RETRY_MS = 200;
 /** More probes than this are spread out, so that they do not reach the backends in bursts. */
 const ALIGNED_PROBES_MAX_COUNT = 16;
@@ -111,6 +80,10 @@ export class Prober {
     this.#queue.run();
   });
   readonly #unprobed = new Set<TargetState>();
+  readonly #prior: PriorHealth = {
+    isKnownUp: (pool, backend) => this.#options.isKnownUp?.(pool, backend) === true,
+    isKnownDown: (pool, backend) => this.isKnownDown(pool, backend),
+  };
   #nextShortageReportMs = 0;
 
   constructor(options: ProberOptions) {
@@ -296,7 +269,7 @@ export class Prober {
   }
 
   #skip(entry: TargetState, { detail }: ProbeResult): void {
-    // One backend without free ports must not hold up what waits for the first results of all others.
+    // The target counts as probed, so that one backend for which no socket can be opened does not delay `settled`.
     this.#unprobed.delete(entry);
     this.#schedule(entry, entry.target.health.intervalMs);
     if (performance.now() < this.#nextShortageReportMs) return;
@@ -305,64 +278,18 @@ export class Prober {
   }
 
   #recordResult(entry: TargetState, result: WeighedResult, code = ''): void {
-    const { health, pool, backend, check = 0 } = entry.target;
+    const { health, pool } = entry.target;
     this.#options.onProbe?.(pool, result.latencyMs / 1000);
-    const before = entry.opinion;
-    const { intervalMs } = health;
-    const { ok, latencyMs, detail, isLate } = result;
-    const isFalling = before === null && !ok && this.#options.isKnownUp?.(pool, backend) === true;
-    // Before the first opinion, a streak consists either of passes or of failures.
-    if (before === null && isFalling !== entry.isFalling) entry.streak = 0;
-    entry.isFalling = isFalling;
-    if (isFalling && ++entry.streak < health.unhealthyAfter)
-      return this.#schedule(entry, intervalMs * softIntervalRatio);
-    this.#unprobed.delete(entry);
-    const healthyAfter = entry.startingSinceMs === null ? health.healthyAfter : 1;
-    if (ok) entry.startingSinceMs = null;
-    const isRecovering = before === null && ok && this.isKnownDown(pool, backend);
-    if (isRecovering && ++entry.streak < healthyAfter) return this.#schedule(entry, intervalMs);
-    const contradicts = before !== null && before.ok !== result.ok;
-    // One timeout must not close the connections of a busy server, so a new kind needs as many results as a failure.
-    const kind = ok && isLate ? 'busy' : failureKind(entry, ok, code);
-    entry.kindStreak = before === null || contradicts || kind === before.failure ? 0 : entry.kindStreak + 1;
-    const hasNewLateness = !contradicts && before?.isLate !== isLate;
-    const hasNewKind = entry.kindStreak >= health.unhealthyAfter || (ok && hasNewLateness);
-    if (hasNewKind) entry.kindStreak = 0;
-    const failure = entry.kindStreak > 0 ? before?.failure : kind;
-    const opinion: Opinion = {
-      pool,
-      backend,
-      ok,
-      latencyMs,
-      detail,
-      intervalMs,
-      check,
-      atMs: Date.now(),
-      ...(failure !== undefined && { failure }),
-      ...(isLate && { isLate }),
-      ...(!ok && UNREACHABLE_CODES.has(code) && { isUnreachable: true }),
-    };
-    entry.streak = contradicts ? entry.streak + 1 : 0;
-    const needed = result.ok ? healthyAfter : health.unhealthyAfter;
-    const decided = before === null || (contradicts ? entry.streak >= needed : entry.isStale);
-    if (decided || !contradicts) entry.opinion = opinion;
-    if (decided) {
-      entry.streak = 0;
-      entry.isStale = false;
-    }
-    const isSoft = ok ? result.isDoubtful === true && !contradicts : contradicts ? !decided : entry.kindStreak > 0;
-    this.#schedule(entry, isSoft ? intervalMs * softIntervalRatio : intervalMs);
-    // Report a new failure reason only after it occurs twice in a row, so that alternating reasons cause no reports.
-    const hasNewReason = !result.ok && before?.detail === result.detail && result.detail !== entry.reportedDetail;
-    if (!decided && !hasNewReason && !hasNewKind && !hasNewLateness) return;
-    entry.reportedDetail = result.detail;
-    this.#options.onOpinion(opinion);
+    const { isSettled, isSoft, report } = updateOpinion(entry, result, code, this.#prior);
+    if (isSettled) this.#unprobed.delete(entry);
+    this.#schedule(entry, isSoft ? health.intervalMs * SOFT_INTERVAL_RATIO : health.intervalMs);
+    if (report !== null) this.#options.onOpinion(report);
   }
 
   #schedule(entry: TargetState, intervalMs: number): void {
     const jitter = 1 + (this.#random() * 2 - 1) * PROBE_JITTER_RATIO;
     const startingMs = performance.now() - (entry.startingSinceMs ?? -Infinity);
-    const delayMs = Math.min(intervalMs, Math.max(STARTING_RETRY_MS, startingMs * softIntervalRatio));
+    const delayMs = Math.min(intervalMs, Math.max(STARTING_RETRY_MS, startingMs * SOFT_INTERVAL_RATIO));
     // A wake-up costs about as much as a probe, so the probe shares one if that is within the range of the jitter.
     const nowMs = performance.now();
     const alignedMs = nearestAlignedMs(nowMs + delayMs * jitter);
