@@ -23,6 +23,7 @@ import {
   type TicketSecret,
   type TraceSpec,
 } from '@flotilla/shared';
+import { bindErrors, listenerErrors, refusals } from './listener-errors.ts';
 import { PublishedListeners } from './published-listeners.ts';
 import type { PublisherEvents } from './publisher-events.ts';
 import { RevisionWaiters } from './revision-waiters.ts';
@@ -65,6 +66,7 @@ export class Publisher {
   #ticketSecrets: readonly TicketSecret[] = [];
   #isDiverting = false;
   #traces: TraceFollower | null = null;
+  /** The newest revision that not all threads serve yet, and when it was posted. Used to measure its propagation. */
   #posted: { readonly revision: number; readonly atMs: number } | null = null;
 
   constructor(current: () => RoutingSnapshot | null, events: PublisherEvents = {}) {
@@ -104,14 +106,14 @@ export class Publisher {
 
   /** See `RoutingUpdate` for `removed`. */
   publishSnapshot(snapshot: RoutingSnapshot, removed?: RemovedNames): void {
-    this.#note(snapshot.revision);
+    this.#recordPosted(snapshot.revision);
     if (this.#links.size === 0) return;
     const update = this.#published.update(snapshot, removed);
     for (const link of this.#links.values()) link.postSnapshot(update);
   }
 
   publishDelta(batch: DeltaBatch): void {
-    this.#note(batch.revision);
+    this.#recordPosted(batch.revision);
     for (const link of this.#links.values()) link.postDelta({ type: 'delta', ...batch });
     this.#onActive();
   }
@@ -220,36 +222,16 @@ export class Publisher {
     return Math.max(0, ...links.map(({ activeIndex }) => activeIndex));
   }
 
-  /** Returns error messages for those of the given listeners that are not bound in every thread. */
   listenerErrors(names: Iterable<string>): string[] {
-    const errors = new Set<string>();
-    for (const name of names) {
-      for (const link of this.#links.values()) {
-        const report = link.listeners.get(name);
-        if (report === undefined) errors.add(`listener ${name} is not open yet`);
-        else if (!report.bound) errors.add(`listener ${name} cannot open port ${report.port}: ${report.error}`);
-      }
-    }
-    return [...errors];
+    return listenerErrors(this.#links, names);
   }
 
-  /** Returns the error of each listener whose port a thread has failed to open. It may include removed listeners. */
   bindErrors(): Map<string, string> {
-    const errors = new Map<string, string>();
-    for (const link of this.#links.values())
-      for (const { name, bound, error } of link.listeners.values()) if (!bound && error !== '') errors.set(name, error);
-    return errors;
+    return bindErrors(this.#links);
   }
 
-  /** Like `listenerErrors`, but also includes listeners that are bound and could not apply the latest snapshot. */
   refusals(names: readonly string[]): string[] {
-    const found = new Set(this.listenerErrors(names));
-    for (const link of this.#links.values())
-      for (const name of names) {
-        const report = link.listeners.get(name);
-        if (report?.bound === true && report.error !== '') found.add(`listener ${name}: ${report.error}`);
-      }
-    return [...found];
+    return refusals(this.#links, names);
   }
 
   /** True if a client is waiting for a revision that is not served yet. */
@@ -263,13 +245,19 @@ export class Publisher {
     return this.#waiters.wait(revision, timeoutMs);
   }
 
-  /** The counters of all threads, including ended ones. For a thread that does not respond in time, its last counters are used. */
+  /**
+   * Returns the counters of all threads, including those that have ended. If a thread does not respond in time, its last
+   * counters are used.
+   */
   async collect(timeoutMs: number): Promise<readonly ProxyStats[]> {
     await this.#stats.refresh(timeoutMs);
     return this.#stats.current();
   }
 
-  /** Like `collect`, but returns null if a thread does not respond in time. Its traffic would otherwise appear later as a spike. */
+  /**
+   * Like `collect`, but returns null if a thread does not respond in time. The traffic of that thread would otherwise
+   * appear later as a spike.
+   */
   async collectAll(timeoutMs: number): Promise<readonly ProxyStats[] | null> {
     return (await this.#stats.refresh(timeoutMs)) ? this.#stats.current() : null;
   }
@@ -298,7 +286,7 @@ export class Publisher {
     for (const link of this.#links.values()) link.post(message);
   }
 
-  #note(revision: number): void {
+  #recordPosted(revision: number): void {
     if (revision > (this.#posted?.revision ?? 0)) this.#posted = { revision, atMs: performance.now() };
   }
 
