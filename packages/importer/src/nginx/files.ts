@@ -1,13 +1,14 @@
 /** Translates `root`, `alias`, `index` and the directives that configure static files into the `files` action. */
 import { posix } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import type { Filter, Route } from '../translation/draft.ts';
-import { type Location, locationFor, locationsOf } from './locations.ts';
+import type { Route } from '../translation/draft.ts';
+import { type Index, indexOf } from './index-files.ts';
 import { both, literalStart } from './matches.ts';
 import type { Statement } from './parse.ts';
 import { isStockPage } from './responses.ts';
 import type { Scope } from './scope.ts';
-import { type Branch, type Site, Untranslatable } from './site.ts';
+import { type Branch, rewrittenPath, type Site, Untranslatable } from './site.ts';
+import { typeFilters } from './type-filters.ts';
 import { isConstant, template } from './variables.ts';
 
 /** What is looked up for a path. */
@@ -19,19 +20,10 @@ export interface Lookup {
   readonly keepsPath?: boolean;
 }
 
-interface Index {
-  readonly names: readonly string[];
-  /** The names that are left out in single directories, by directory. */
-  readonly exceptions: ReadonlyMap<string, readonly string[]>;
-}
-
 const NOT_FOUND: Route = { respond: { status: 404 } };
 const EMPTY_ROOT = /^\/(?:dev\/null|nonexistent|nowhere|var\/empty)\/?$/;
 const FILE_NAME = /\.(?:css|html?|ico|jpe?g|js|json|png|svg|txt|webmanifest|xml)$/;
-/** Finds the `/$` or `/?$` of an expression that matches a directory, but not its files. */
-const ENDS_AT_DIRECTORY = /\/[)?*+]*\$/;
 const INDEX_MAX_COUNT = 8;
-const TYPES_MAX_COUNT = 8;
 const DIFFERENCES =
   'Flotilla hides dot files other than .well-known, paths with %2F and links that leave the directory, and has its ' +
   'own media types, character sets and ETags. Methods other than GET and HEAD get 405 or go to the pool, whether ' +
@@ -40,9 +32,6 @@ const DIFFERENCES =
 const RESPONSE_DIFFERENCES =
   "add_header with always and the route's headers.response also apply to 403, 404 and 405. " +
   'If-Modified-Since follows RFC 9110, so a later date also gets 304. A request for several ranges gets the whole file.';
-/** If two blocks agree in these, they serve the same clients. */
-const ACCESS_RULES = ['allow', 'deny', 'satisfy', 'auth_basic', 'auth_basic_user_file', 'auth_request'];
-const DECIDES = /^(?:\w+_pass|return|rewrite|limit_except|js_content|content_by_lua\w*)$/;
 
 /** Returns the `root` or `alias` that applies, and the block that has it. */
 function sourceOf(scope: Scope | null): { statement: Statement; holder: Scope } | null {
@@ -51,8 +40,8 @@ function sourceOf(scope: Scope | null): { statement: Statement; holder: Scope } 
   return statement === undefined ? sourceOf(scope.parent) : { statement, holder: scope };
 }
 
-/** Returns null for a location with an expression. */
-const prefixOf = ({ statement: { args } }: Scope): string | null =>
+/** Returns the path that a location names, or null if it has an expression. */
+export const prefixOf = ({ statement: { args } }: Scope): string | null =>
   args[0]?.startsWith('~') ? null : (args.at(-1)?.replace(/^(?:=|\^~)/, '') ?? '');
 
 /** Whether an `alias` names the whole path of the file. */
@@ -61,7 +50,7 @@ export function hasWholeAlias(scope: Scope): boolean {
   return source?.statement.name === 'alias' && prefixOf(source.holder) === null;
 }
 
-/** The routes cover the requests of the branch. Those that do not have its match have their own. */
+/** Returns the routes for all requests of a branch. A route without a `match` has that of the branch. */
 export function fileRoutes(branch: Branch, site: Site, lookup: Lookup = { trailingSlash: true }): Route[] {
   const { scope, match } = branch;
   const { report } = site;
@@ -99,7 +88,7 @@ export function fileRoutes(branch: Branch, site: Site, lookup: Lookup = { traili
       ...(precompressed.some((value) => value !== 'off') && { precompressed: true }),
     };
     route.filters = typeFilters(scope, site);
-    describe(statement, route.files.root, branch, site);
+    reportDifferences(statement, route.files.root, branch, site);
   }
   return routes.flatMap((route) => [...directoryRoutes(route, branch, { names: index, exceptions }), route]);
 }
@@ -121,7 +110,7 @@ function directoryRoutes(route: Route, branch: Branch, { names, exceptions }: In
   });
 }
 
-function describe(source: Statement, root: string, { scope, match }: Branch, { report, added }: Site): void {
+function reportDifferences(source: Statement, root: string, { scope, match }: Branch, { report, added }: Site): void {
   report.different(source, `Each node needs ${root}, and must allow it in FLOTILLA_FILE_ROOTS.`);
   if (!added.has(DIFFERENCES)) for (const text of [DIFFERENCES, RESPONSE_DIFFERENCES]) report.general(source, text);
   added.set(DIFFERENCES, '');
@@ -151,7 +140,6 @@ function fileAt(path: string): Route {
 }
 
 const normalized = (directory: string): string => posix.resolve('/', directory);
-const rewrittenPath = ({ path }: Branch): string | undefined => path?.replace(/\?.*/, '');
 
 function rootRoute(directory: string, branch: Branch): Route {
   const path = rewrittenPath(branch) ?? '%{path}';
@@ -192,187 +180,4 @@ function aliasRoutes(alias: string, holder: Scope, branch: Branch, { report }: S
   }
   report.different(statement, `Only ${prefix} and the paths below it are served. Others such as ${prefix}x get 404.`);
   return [below, NOT_FOUND];
-}
-
-/** nginx searches the location of an index file again, so a name is left out if another location decides about it. */
-function indexOf(branch: Branch, site: Site): Index {
-  const { scope, match } = branch;
-  const statements = scope.all('index');
-  for (const statement of statements) site.report.translated(statement);
-  const cause = statements[0] ?? scope.statement;
-  const path = rewrittenPath(branch) ?? match.path ?? undefined;
-  const exceptions = new Map<string, string[]>();
-  if (path !== undefined && !/[/}]$/.test(path)) return { names: ['index.html'], exceptions };
-  const start = (path?.split('%{')[0] ?? match.pathPrefix ?? literalStart(match.pathRegex ?? '').text) || '/';
-  const base = start.replace(/\/?$/, '/');
-  const literals = locationsOf(site.server).flatMap(({ prefix }) => prefix ?? []);
-  // An expression can protect the files below the directory that it names, without matching that directory.
-  const inExpressions = locationsOf(site.server).flatMap(({ match: { pathRegex } }) => {
-    const anchored = pathRegex?.replace(/^(\(\?i\))?\^?/, '^') ?? '';
-    const directory = literalStart(anchored).text.replace(/[^/]*$/, '');
-    return directory.startsWith('/') ? [directory, `${directory}x/`] : [];
-  });
-  const names = statements.length === 0 ? ['index.html'] : statements.flatMap(({ args }) => args);
-  const kept = [...new Set(names)].filter((name) => {
-    if (/[/$]|^\./.test(name)) {
-      site.report.unsupported(cause, `An index must be the plain name of a file, so ${name} is left out.`);
-      return false;
-    }
-    const named = literals.flatMap((literal) => {
-      const directory = literal.replace(/[^/]*$/, '');
-      return directory !== literal && (directory + name).startsWith(literal) ? directory : [];
-    });
-    const directories = [...new Set([base, `${base}x/`, ...named, ...inExpressions])].filter((directory) =>
-      path !== undefined && isConstant(path)
-        ? directory === path
-        : path !== undefined || (both(match, { path: directory }) !== false && isServedBy(scope, directory, site)),
-    );
-    const isClosed = locationsOf(site.server).some((other) =>
-      other.problem === undefined
-        ? path === undefined && mayTakeUnchecked(other, name, branch)
-        : directories.some((directory) => both(other.match, { path: directory + name }) !== false),
-    );
-    const leaveOut = (where: string, reason: string): void => {
-      const result = 'Without another index file, requests get 403, the fallback or the pool.';
-      site.report.unsupported(cause, `${reason}, so it is not used as an index in ${where}. ${result}`);
-      site.report.omissions.add({ file: cause.file, line: cause.line, text: `${name} as the index of ${where}` });
-    };
-    const ownRules = `Another location has its own rules for ${name}`;
-    if (isClosed) leaveOut('any directory', ownRules);
-    return (
-      !isClosed &&
-      directories.every((directory) => {
-        const location = locationFor(site.server, directory + name);
-        if (location === null || isWithin(scope, location.scope)) return true;
-        const other = location.scope;
-        const isAlike = servesAlike(scope, other);
-        if (isAlike && agree(scope, other, ['root', 'alias'])) {
-          if (!agree(scope, other, ['add_header', 'expires']))
-            site.report.different(
-              cause,
-              `As an index, ${name} gets the headers of its directory's location, not its own.`,
-            );
-          return true;
-        }
-        // A location without an expression can take the index file of only one directory that it does not serve.
-        const isSingle = path === undefined && location.prefix !== null && !/[%\\]/.test(directory);
-        const where = isSingle || directory === path ? directory : 'any directory';
-        if (where === directory && deniesAll(other))
-          site.report.different(cause, `${directory}${name} is denied, so it is not used as an index.`);
-        else leaveOut(where, isAlike ? `nginx looks for ${name} under another root` : ownRules);
-        if (isSingle) exceptions.set(directory, [...(exceptions.get(directory) ?? []), name]);
-        return isSingle;
-      })
-    );
-  });
-  return { names: kept, exceptions };
-}
-
-/**
- * The proxy applies the rules of the route that takes an index file, but not if that route also matches the directory,
- * and it never passes the file to a backend. Returns whether a location may be such a case in any directory.
- */
-function mayTakeUnchecked(other: Location, name: string, { scope, match }: Branch): boolean {
-  if (isWithin(scope, other.scope) || other.match.path !== undefined || both(match, other.match) === false)
-    return false;
-  if (other.prefix !== null) return ENDS_AT_DIRECTORY.test(match.pathRegex ?? '') && !servesAlike(scope, other.scope);
-  const words = other.match.pathRegex?.split(/\W/) ?? [];
-  return (
-    scope.statement.args[0]?.startsWith('^~') !== true &&
-    other.scope.own('proxy_pass').length > 0 &&
-    words.includes(name.replace(/.*\./, ''))
-  );
-}
-
-/** The routes of internal locations whose files other routes may serve. */
-const internalFiles = new WeakSet<Route>();
-
-/** Returns the route for clients that request an `internal` location directly. */
-export function internalRoute({ scope, match }: Branch, { draft }: Site): Route {
-  const route = draft.comment<Route>({ match, respond: { status: 404 } }, 'An internal location.');
-  // For a location without an expression, the translation of the index or fallback takes care of the access rules.
-  const hasUnknownRules = prefixOf(scope) === null && scope.all(...ACCESS_RULES).length > 0;
-  if (!hasUnknownRules && scope.restrictions.length === 0 && !scope.children.some(decides)) internalFiles.add(route);
-  return route;
-}
-
-/**
- * nginx serves an internal file as an index or fallback, but the proxy would apply the 404 of that file's route there
- * too. Such a route therefore looks up a hidden file instead, which affects only direct requests.
- */
-export function withInternalFiles(routes: readonly Route[], { draft }: Site): Route[] {
-  const served = routes.flatMap(({ files }) => files ?? []);
-  return routes.map((route) => {
-    if (!internalFiles.has(route)) return route;
-    const { match = {} } = route;
-    const directory = (match.path ?? literalStart(match.pathRegex ?? '').text).replace(/\/?[^/]*$/, '');
-    const root = served.find(({ index = ['index.html'], fallback }) =>
-      [...index.map((name) => `${directory}/${name}`), ...(fallback ? [fallback, directory + fallback] : [])].some(
-        (path) => both(match, { path }) !== false,
-      ),
-    )?.root;
-    if (root === undefined) return route;
-    const comment = 'An internal location. The hidden name gives direct requests 404, but not an index or fallback.';
-    return draft.comment({ match, rewrite: { path: '/.internal' }, files: { root } }, comment);
-  });
-}
-
-/** nginx tests neither `$request_uri` nor the names in `try_files` again, so it may serve a page that the proxy refuses. */
-export function reportRefusedPages(routes: readonly Route[], { report, server }: Site): void {
-  const routeOf = (path: string) =>
-    routes.find(({ match = {} }) => both(match, { path }) !== false && both(match, { path: '/' }) === false);
-  const pages = routes.flatMap(({ files, rewrite, match = {} }) => {
-    if (files === undefined || rewrite !== undefined || both(match, { path: '/' }) === false) return [];
-    return [...(files.index ?? ['index.html']).map((name) => `/${name}`), ...(files.fallback ? [files.fallback] : [])];
-  });
-  for (const path of new Set(pages))
-    if ((routeOf(path)?.respond?.status ?? 0) >= 400)
-      report.different(
-        server.statement,
-        `The rule that refuses ${path} may refuse it as an index or fallback too. To hide only its URL, use an internal location.`,
-      );
-}
-
-const deniesAll = (scope: Scope): boolean => scope.children.length === 1 && scope.own('deny')[0]?.args[0] === 'all';
-
-const isWithin = (scope: Scope, location: Scope): boolean =>
-  scope.statement === location.statement || (scope.statement.name !== 'location' && scope.parent === location);
-
-const isServedBy = (scope: Scope, path: string, { server }: Site): boolean =>
-  isWithin(scope, locationFor(server, path)?.scope ?? server) || scope.statement.args[0]?.startsWith('@') === true;
-
-const agree = (first: Scope, second: Scope, names: readonly string[]): boolean =>
-  names.every((name) => {
-    const [a, b] = [first, second].map((scope) => scope.all(name).map(({ args }) => args));
-    return isDeepStrictEqual(a, b);
-  });
-
-const decides = ({ name, children }: Statement): boolean =>
-  DECIDES.test(name) || (name === 'if' && (children ?? []).some(decides));
-
-const servesAlike = (scope: Scope, other: Scope): boolean =>
-  other.restrictions.length === 0 && !other.children.some(decides) && agree(scope, other, ACCESS_RULES);
-
-/** Translates the media types that a server or location defines. Those of the `http` block are the usual ones. */
-function typeFilters(scope: Scope, site: Site): Filter[] {
-  const typed = (type: string, when?: Filter['when']): Filter => ({
-    type: 'headers',
-    ...(when !== undefined && { when }),
-    response: { set: { 'Content-Type': type }, statuses: [200, 206] },
-  });
-  const blocks = scope.all('types').filter((block) => !site.scope.children.includes(block));
-  const entries = blocks.flatMap(({ children }) => children ?? []);
-  const fallback = scope.use('default_type');
-  const type = fallback?.args[0] ?? 'text/plain';
-  if (entries.length > TYPES_MAX_COUNT) {
-    for (const block of blocks) site.report.different(block, "The list is too long, so Flotilla's own types apply.");
-    return [];
-  }
-  for (const block of blocks) site.report.translated(block);
-  for (const block of blocks.filter(({ children }) => (children?.length ?? 0) > 0))
-    site.report.different(block, 'These extensions are case-sensitive.');
-  if (blocks.length > 0 && entries.length === 0) return [typed(type)];
-  const listed = entries.map(({ name, args }) => typed(name, { pathSuffix: args.map((ending) => `.${ending}`) }));
-  const isDefault = fallback === undefined || type === 'application/octet-stream';
-  return isDefault ? listed : [...listed, typed(type, { pathRegex: '/[^./]+$' })];
 }

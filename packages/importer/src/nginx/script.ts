@@ -1,26 +1,24 @@
 /**
- * Turns a server into routes by running its `set`, `if`, `rewrite` and `return` directives for all requests at once.
- * Each condition splits the requests into two branches. The routes of the branch that meets the condition come first,
- * so the other branch needs no negation.
+ * Turns a server into routes by running its `set`, `if`, `rewrite` and `return` directives for all requests at once, and
+ * by selecting locations as nginx does. Each condition splits the requests into two branches: see branching.ts.
  */
 import type { Match, Route } from '../translation/draft.ts';
 import { responseVariables } from './auth-request.ts';
+import { assign, Branching, type Next } from './branching.ts';
 import { mayRestrict, restrictionAdvice } from './catalog.ts';
-import { type Case, type Condition, ifCondition, mapCases } from './conditions.ts';
+import { ifCondition } from './conditions.ts';
 import { checkRestrictions, contentRoutes, finishRoute, redirectAction, returnAction } from './content.ts';
-import { internalRoute, reportRefusedPages, withInternalFiles } from './files.ts';
+import { internalRoute, reportRefusedPages, withInternalFiles } from './internal-files.ts';
 import { type Location, locationFor, locationsOf, namedLocation } from './locations.ts';
-import { both, type Negation, pathCondition, prefixMatch } from './matches.ts';
+import { both } from './matches.ts';
 import type { Statement } from './parse.ts';
 import { passOf } from './proxy.ts';
 import { redirectingPage } from './responses.ts';
+import { knownPart, rewriteCondition, rewriteTarget } from './rewrite.ts';
 import { type Branch, orClosed, type Site, Untranslatable } from './site.ts';
-import { covers, narrow, stepsForNewPath, usesWholePath } from './steps.ts';
+import { covers, narrow, stepsForNewPath } from './steps.ts';
 import { ifMissing, tryFiles } from './try-files.ts';
-import { groupNamesIn, initialVariables, template, variablesIn, withGroups } from './variables.ts';
-
-/** Produces the routes for the requests of a branch. */
-type Next = (branch: Branch) => Route[];
+import { initialVariables, template, withGroups } from './variables.ts';
 
 /** Where a script continues: after its last directive, after `break`, and after `rewrite … last`. */
 interface Exits {
@@ -32,11 +30,6 @@ interface Exits {
 /** Other modules have directives such as `set_by_lua` and `js_set`, whose results are unknown. */
 const SCRIPT_DIRECTIVE = /^(?:set(?!_real_ip)\w*|js_set|if|rewrite|return|break)$/;
 const REDIRECTS_MAX_COUNT = 10;
-/** Independent conditions multiply the number of branches. */
-const BRANCHES_MAX_COUNT = 10_000;
-const MATCHES_ALL = /^\^?\/?(?:\.\*\$?)?$/;
-const CAPTURES_ALL = /^\^?\(\.[*+]\)\$?$/;
-const TOO_COMPLEX = 'A route cannot combine this condition with those before it. Write the routes yourself.';
 
 const stepsOf = (statements: readonly Statement[]): Statement[] =>
   statements.filter(({ name }) => SCRIPT_DIRECTIVE.test(name));
@@ -51,10 +44,11 @@ export function serverRoutes(match: Match, site: Site): Route[] {
 
 class Script {
   readonly #site: Site;
-  #branches = 0;
+  readonly #branching: Branching;
 
   constructor(site: Site) {
     this.#site = site;
+    this.#branching = new Branching(site);
   }
 
   server(branch: Branch, steps = stepsOf(branch.scope.children)): Route[] {
@@ -69,8 +63,9 @@ class Script {
     let branch = start;
     const rest = orClosed(this.#site, start.match, () => {
       for (const [at, step] of steps.entries()) {
-        const map = this.#pendingMap([step], branch);
-        if (map !== undefined) return this.#split(map, branch, (next) => this.#run(steps.slice(at), next, exits));
+        const map = this.#branching.pendingMap([step], branch);
+        if (map !== undefined)
+          return this.#branching.split(map, branch, (next) => this.#run(steps.slice(at), next, exits));
         if (step.name === 'return') return this.#return(step, branch);
         if (step.name.includes('set')) {
           branch = this.#set(step, branch);
@@ -82,8 +77,7 @@ class Script {
         const isLast = at === steps.length - 1;
         const files = isLast ? ifMissing(step, branch, this.#site, () => this.#enterIf(step, branch, inner)) : null;
         if (files !== null) return files;
-        const condition =
-          step.name === 'if' ? ifCondition(step, branch, this.#site) : this.#pathCondition(step, branch);
+        const condition = step.name === 'if' ? ifCondition(step, branch, this.#site) : rewriteCondition(step, branch);
         if (condition === null) {
           branch = this.#skip(step, branch);
           continue;
@@ -92,12 +86,12 @@ class Script {
           step.name === 'if' ? this.#enterIf(step, next, inner) : this.#rewrite(step, next, inner);
         const narrowed = step.name === 'rewrite' ? narrow(step, condition, branch) : null;
         if (narrowed !== null) {
-          routes.push(...this.#fork(step, narrowed.condition, narrowed.branch, enter));
+          routes.push(...this.#branching.fork(step, narrowed.condition, narrowed.branch, enter));
           continue;
         }
-        const inverted = this.#invert(step, condition, branch, [enter, inner.end]);
+        const inverted = this.#branching.invert(step, condition, branch, [enter, inner.end]);
         if (inverted !== null) return inverted;
-        const taken = this.#fork(step, condition, branch, enter);
+        const taken = this.#branching.fork(step, condition, branch, enter);
         if (covers(condition, branch.match)) return taken;
         routes.push(...taken);
       }
@@ -115,16 +109,12 @@ class Script {
 
   #set(step: Statement, branch: Branch): Branch {
     const [variable = '', text = ''] = step.args;
-    if (step.name !== 'set') return this.#assign(variable, null, branch);
+    if (step.name !== 'set') return assign(variable, null, branch);
     if (variable.toLowerCase() === '$args')
       throw new Untranslatable(step, 'unsafe', "Replace the query in the route's rewrite.path.");
     if (variable === '$limit_rate') this.#site.report.different(step, 'Flotilla does not limit bandwidth.');
     else this.#site.report.translated(step);
-    return this.#assign(variable, template(text, branch, this.#site), branch);
-  }
-
-  #assign(variable: string, value: string | null, branch: Branch): Branch {
-    return { ...branch, variables: new Map(branch.variables).set(variable.replace('$', '').toLowerCase(), value) };
+    return assign(variable, template(text, branch, this.#site), branch);
   }
 
   /** Continues after an `if` whose condition is unknown, unless it may turn requests away. */
@@ -135,7 +125,7 @@ class Script {
     if (!children.every(isHarmless)) throw new Untranslatable(step, 'unsafe', advice);
     this.#site.report.unsupported(step, advice);
     const assignments = children.filter(({ name }) => name === 'set');
-    return assignments.reduce((next, { args }) => this.#assign(args[0] ?? '', null, next), branch);
+    return assignments.reduce((next, { args }) => assign(args[0] ?? '', null, next), branch);
   }
 
   #enterIf(step: Statement, branch: Branch, exits: Exits): Route[] {
@@ -148,111 +138,9 @@ class Script {
     return this.#run(stepsOf(step.children ?? []), { ...branch, scope: inner }, exits);
   }
 
-  /** Returns the routes for the requests of a branch that meet a condition. */
-  #fork(cause: Statement, { alternatives, groups }: Condition, branch: Branch, next: Next): Route[] {
-    return alternatives.flatMap((alternative) => {
-      const match = both(branch.match, alternative);
-      if (match === false) return [];
-      if (match === null || ++this.#branches > BRANCHES_MAX_COUNT)
-        throw new Untranslatable(cause, 'unsafe', TOO_COMPLEX);
-      const isReplaced = match.pathRegex !== branch.match.pathRegex;
-      if (isReplaced && /%\{\d\}/.test(branch.path ?? '')) throw new Untranslatable(cause, 'unsafe', TOO_COMPLEX);
-      let { variables } = groupNamesIn(cause).reduce((it, name) => this.#assign(name, null, it), branch);
-      if (isReplaced)
-        variables = withGroups({ ...branch, variables: withGroups({ ...branch, variables }, new Map()) }, null);
-      const isKept = alternative.pathRegex !== undefined && match.pathRegex === alternative.pathRegex;
-      if (groups !== undefined) variables = withGroups({ ...branch, variables }, isKept ? groups : null);
-      return orClosed(this.#site, match, () => next({ ...branch, match, variables }));
-    });
-  }
-
-  /**
-   * A route can have only one expression for the path or a header, but many negations. If a condition does not fit, the requests
-   * that miss it therefore get their routes first. Returns null if that is not needed or not possible.
-   */
-  #invert(cause: Statement, condition: Condition, branch: Branch, [ifMet, otherwise]: [Next, Next]): Route[] | null {
-    const { alternatives } = condition;
-    const [misfit, ...others] = alternatives.filter((entry) => both(branch.match, entry) === null);
-    if (misfit === undefined || others.length > 0) return null;
-    const { not = [], ...positive } = misfit;
-    if (Object.keys(positive).length === 0) return null;
-    const met = (some: Match[]): Route[] => this.#fork(cause, { ...condition, alternatives: some }, branch, ifMet);
-    const missed = (match: Match): Route[] => this.#fork(cause, { alternatives: [match] }, branch, otherwise);
-    return [
-      ...met(alternatives.filter((entry) => entry !== misfit)),
-      ...missed({ not: [positive as Negation] }),
-      ...met([{ not }]),
-      ...(not.length > 0 ? missed({}) : []),
-    ];
-  }
-
-  /** The first `map` whose variable the statements need and that has no value in this branch yet. */
-  #pendingMap(statements: readonly Statement[], { variables }: Branch): Statement | undefined {
-    const names = statements.flatMap(({ args }) => args.flatMap(variablesIn));
-    return this.#site.maps.get(names.find((name) => this.#site.maps.has(name) && !variables.has(name)) ?? '');
-  }
-
-  /** Continues with one branch for each value of a map. */
-  #split(map: Statement, outer: Branch, next: Next): Route[] {
-    const variable = map.args.at(-1) ?? '';
-    const branch = this.#assign(variable, null, outer);
-    const source = this.#pendingMap([map, ...(map.children ?? [])], branch);
-    if (source !== undefined) return this.#split(source, branch, (inner) => this.#split(map, inner, next));
-    const cases = mapCases(map, branch, this.#site);
-    if (cases === null) {
-      this.#site.report.unsupported(map, 'Its source or one of its keys cannot be translated into conditions.');
-      return next(branch);
-    }
-    return this.#choose(map, cases, branch, next);
-  }
-
-  #choose(map: Statement, cases: readonly Case[], branch: Branch, next: Next): Route[] {
-    const routes: Route[] = [];
-    for (const [at, entry] of cases.entries()) {
-      const enter: Next = (inner) =>
-        next(this.#assign(map.args.at(-1) ?? '', template(entry.value, inner, this.#site), inner));
-      const others: Next = (inner) => this.#choose(map, cases.slice(at + 1), inner, next);
-      const inverted = this.#invert(map, entry, branch, [enter, others]);
-      routes.push(...(inverted ?? this.#fork(map, entry, branch, enter)));
-      if (inverted !== null || covers(entry, branch.match)) break;
-    }
-    return routes;
-  }
-
-  #pathCondition(step: Statement, branch: Branch): Condition {
-    const [text = ''] = step.args;
-    if (MATCHES_ALL.test(text) || CAPTURES_ALL.test(text)) return { alternatives: [{}] };
-    // The route keeps the expression of its location, whose groups may be in variables.
-    if (usesWholePath(step, branch)) return { alternatives: [{}], groups: null };
-    const condition = pathCondition(text);
-    if ('error' in condition)
-      throw new Untranslatable(step, 'unsafe', `The expression cannot be translated: ${condition.error}.`);
-    const { pathRegex } = branch.match;
-    const isRepeated = /\(\.[*+]\)$/.test(text) && `${condition.alternatives[0]?.pathRegex}$` === pathRegex;
-    if (branch.path === null && isRepeated && !text.includes('(?!'))
-      return { ...condition, alternatives: [{ pathRegex }] };
-    if (branch.path === null) return condition;
-    const [start = ''] = branch.path.split(/%\{|\?/);
-    const known = /^[^?]*%\{/.test(branch.path) ? prefixMatch(start) : { path: start };
-    if (condition.alternatives.every((entry) => both(known, entry) === false)) return { alternatives: [] };
-    throw new Untranslatable(step, 'unsupported', 'A path can be rewritten only once. Merge the rules.');
-  }
-
   #rewrite(step: Statement, matched: Branch, exits: Exits): Route[] {
-    const [pattern = '', replacement = '', flag] = step.args;
-    const site = this.#site;
-    const branch = CAPTURES_ALL.test(pattern) ? this.#assign('1', template('$uri', matched, site), matched) : matched;
-    const text = usesWholePath(step, matched) ? replacement.replaceAll('/$1', () => '${uri}') : replacement;
-    const target = template(text, branch, site);
-    if (target === null && /\$\{?\d/.test(text) && branch.match.pathRegex !== undefined)
-      site.report.unsupported(step, "A route has the groups of one expression. Merge this one with the location's.");
-    if (target === null)
-      throw new Untranslatable(step, 'unsupported', 'The replacement has a variable that Flotilla lacks.');
-    // The previous query is appended, unless the replacement ends with a question mark.
-    const query = branch.path?.split('?')[1] ?? '%{query}';
-    const url = target.endsWith('?') ? target.slice(0, -1) : `${target}${target.includes('?') ? '&' : '?'}${query}`;
-    if (url.endsWith('&%{query}'))
-      site.report.different(step, 'If the request has no query, the new one ends with "&".');
+    const [, replacement = '', flag] = step.args;
+    const { url, branch } = rewriteTarget(step, matched, this.#site);
     if (flag === 'permanent' || flag === 'redirect' || /^(?:https?:\/\/|\$scheme)/.test(replacement))
       return this.#respond(redirectAction(step, flag === 'permanent' ? 301 : 302, url), branch);
     const next = { ...branch, path: url.includes('?') ? url.replace(/\?%\{query\}$/, '') : `${url}?` };
@@ -262,8 +150,8 @@ class Script {
 
   #respond(action: Route, branch: Branch): Route[] {
     checkRestrictions(branch, this.#site);
-    const map = this.#pendingMap(branch.scope.all('add_header'), branch);
-    if (map !== undefined) return this.#split(map, branch, (next) => this.#respond(action, next));
+    const map = this.#branching.pendingMap(branch.scope.all('add_header'), branch);
+    if (map !== undefined) return this.#branching.split(map, branch, (next) => this.#respond(action, next));
     return [finishRoute(action, branch, this.#site)];
   }
 
@@ -274,8 +162,7 @@ class Script {
       const location = branch.redirects < REDIRECTS_MAX_COUNT ? locationFor(site.server, branch.path) : null;
       const variables = location?.groups === undefined ? branch.variables : withGroups(branch, null);
       if (location !== null) return this.#enter(location, { ...branch, variables, redirects: branch.redirects + 1 });
-      const [start = ''] = branch.path.split(/%\{|\?/);
-      const known = /^[^?]*%\{/.test(branch.path) ? prefixMatch(start) : { path: start };
+      const known = knownPart(branch.path);
       if (
         branch.redirects < REDIRECTS_MAX_COUNT &&
         locationsOf(site.server).every(({ match }) => both(known, match) === false)
@@ -294,8 +181,8 @@ class Script {
       const condition = { alternatives: [location.match], ...(location.groups && { groups: location.groups }) };
       const enter: Next = (next) => this.#enter(location, next);
       const others: Next = (next) => this.#searchAmong(locations.slice(at + 1), next);
-      const inverted = this.#invert(statement, condition, branch, [enter, others]);
-      routes.push(...(inverted ?? this.#fork(statement, condition, branch, enter)));
+      const inverted = this.#branching.invert(statement, condition, branch, [enter, others]);
+      routes.push(...(inverted ?? this.#branching.fork(statement, condition, branch, enter)));
       if (inverted !== null || covers(condition, branch.match)) return routes;
     }
     return [...routes, ...orClosed(this.#site, branch.match, () => this.#content(null, branch))];
@@ -323,7 +210,9 @@ class Script {
     const listed = limit.args.map((method) => method.toUpperCase());
     const methods = [...new Set(listed.includes('GET') ? [...listed, 'HEAD'] : listed)];
     const inner = { ...branch, scope: branch.scope.enter(limit) };
-    return this.#fork(limit, { alternatives: [{ not: [{ methods }] }] }, inner, (next) => this.#content(prefix, next));
+    return this.#branching.fork(limit, { alternatives: [{ not: [{ methods }] }] }, inner, (next) =>
+      this.#content(prefix, next),
+    );
   }
 
   #content(prefix: string | null, branch: Branch): Route[] {
@@ -333,7 +222,7 @@ class Script {
     const headers = scope
       .all('proxy_set_header')
       .filter(({ args }) => !/^(?:connection|upgrade)$/i.test(args[0] ?? ''));
-    const map = this.#pendingMap(
+    const map = this.#branching.pendingMap(
       [
         ...(pass === undefined ? scope.all('root', 'alias') : [pass, ...headers]),
         ...scope.all('add_header'),
@@ -343,10 +232,11 @@ class Script {
     );
     // Routes are selected before the authentication server responds, so they cannot depend on its values.
     const late = responseVariables(scope);
-    const hidden = (from: Branch): Branch => late.reduce((it, name) => this.#assign(name, null, it), from);
+    const hidden = (from: Branch): Branch => late.reduce((it, name) => assign(name, null, it), from);
     const restored = (from: Branch): Branch =>
-      late.reduce((it, name) => this.#assign(name, branch.variables.get(name) ?? null, it), from);
-    if (map !== undefined) return this.#split(map, hidden(branch), (next) => this.#content(prefix, restored(next)));
+      late.reduce((it, name) => assign(name, branch.variables.get(name) ?? null, it), from);
+    if (map !== undefined)
+      return this.#branching.split(map, hidden(branch), (next) => this.#content(prefix, restored(next)));
     return (
       tryFiles(branch, site, (target, next) => this.#redirect(target, hidden(next))) ??
       contentRoutes(branch.ignoresProxyUri === true ? null : prefix, branch, site)

@@ -74,3 +74,6 @@ export function orClosed(context: ImportContext, match: Match, translate: () => 
     return [context.draft.comment({ match, respond: { status } }, comment)];
   }
 }
+
+/** Returns the path of a branch without its query, or undefined if the path was not rewritten. */
+export const rewrittenPath = ({ path }: Branch): string | undefined => path?.replace(/\?.*/, '');
