@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import type { MemberStatus } from '@flotilla/shared';
 import { waitFor } from '@flotilla/shared/testing';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { OBSERVE_HEARTBEAT_MS } from '../limits.ts';
+import { OBSERVE_HEARTBEAT_MS } from '../features/health/limits.ts';
 import { TestCluster, type TestNode } from '../testing/control-cluster.ts';
 
 const CHANNEL = 'http.server.request.start';

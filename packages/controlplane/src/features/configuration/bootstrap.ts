@@ -5,10 +5,11 @@ import { randomBytes } from 'node:crypto';
 import { errorText } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../../host/cluster-host.ts';
-import { AFFINITY_KEY_BYTES } from '../../limits.ts';
 import type { Sealing } from '../../secrets/seal-draft.ts';
 import { admit } from './admission.ts';
 import { canonicalConfig } from './canonical.ts';
+
+const AFFINITY_KEY_BYTES = 32;
 
 export interface BootstrapOptions {
   readonly host: ClusterHost;

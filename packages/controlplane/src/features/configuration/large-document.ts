@@ -5,10 +5,13 @@
  */
 import { LIST_NAMES, type ListName } from '@flotilla/shared';
 import type { ClusterHost, Draft } from '../../host/cluster-host.ts';
-import { COMMAND_MAX_BYTES, DOCUMENT_STEP_BYTES } from '../../limits.ts';
+import { COMMAND_MAX_BYTES } from '../../limits.ts';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import type { ConfigPlan } from './state/plan-result.ts';
 import { readSettings, steeringOf } from './state/reads.ts';
+
+/** Size of each part if a document is split across several commands. */
+const DOCUMENT_STEP_BYTES = 6 * 1024 * 1024;
 
 type Replace = Extract<Draft, { readonly type: 'config.replace' }>;
 type Item = { readonly name: string };

@@ -9,7 +9,6 @@ import { commit, refuseTakenPorts, takenPorts, type WriteParameters } from '../.
 import { hasLargeBody } from '../../api/long-work.ts';
 import type { Serialized } from '../../api/route.ts';
 import type { ClusterHost, Draft } from '../../host/cluster-host.ts';
-import { LEVEL_WAIT_MS } from '../../limits.ts';
 import { clusterLevel } from '../../state-machine/index.ts';
 import { heldHint } from '../../state/held-version.ts';
 import { admit, preview } from './admission.ts';
@@ -20,6 +19,12 @@ import { writtenMistakes } from './planned-mistakes.ts';
 import { checkSingleRoute, writtenRouteWarnings } from './route-warnings.ts';
 import type { ConfigCommand } from './state/plan-result.ts';
 import { findUnsupportedFields } from './state/unsupported-fields.ts';
+
+/**
+ * How long a change that needs the next feature level waits for the leader to raise it, if all members support that
+ * level.
+ */
+const LEVEL_WAIT_MS = 3_000;
 
 export interface ConfigContext extends ApiContext {
   /** Checks a change before it is proposed or previewed. Throws to reject it, or returns warnings. */

@@ -1,9 +1,9 @@
 /** Tests when the DNS provider looks a name up, and when it reports that a lookup is overdue. */
 import { NameServer } from '@flotilla/shared/testing';
 import { expect, it, onTestFinished } from 'vitest';
-import { LOOKUP_OVERDUE_MS } from '../../limits.ts';
 import { sampleDocument, TestLog } from '../../state-machine/testing/log.ts';
 import { DnsProvider } from './dns-provider.ts';
+import { LOOKUP_OVERDUE_MS } from './limits.ts';
 
 it('polls a missing address at refreshMinMs despite a long TTL, and reports an overdue lookup', async () => {
   const server = await NameServer.start();

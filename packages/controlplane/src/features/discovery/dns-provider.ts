@@ -5,12 +5,12 @@
 import { EventEmitter, on } from 'node:events';
 import type { DiscoverConfig } from '@flotilla/shared/schema';
 import type { ClusterHost } from '../../host/cluster-host.ts';
-import { LOOKUP_OVERDUE_MS, LOOKUPS_CONCURRENT_MAX, NAME_ERROR_AFTER_MS } from '../../limits.ts';
 import { type PoolRow, TEXT_MAX_CHARS } from '../../state-machine/index.ts';
 import { readDiscover } from '../configuration/state/index.ts';
 import type { Provider, Update } from '../providers/index.ts';
 import { type DnsResult, presentItems } from './dns-store.ts';
 import { KnownBackends } from './known-backends.ts';
+import { LOOKUP_OVERDUE_MS, LOOKUPS_CONCURRENT_MAX, NAME_ERROR_AFTER_MS } from './limits.ts';
 import { type Answer, lookUp } from './lookup.ts';
 import { discoverySource } from './state/discovery.ts';
 

@@ -2,10 +2,10 @@
 import { errorText } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../../host/cluster-host.ts';
-import { NAME_ERROR_AFTER_MS } from '../../limits.ts';
 import { backendKey, commandLevel, type ReadonlyState } from '../../state-machine/index.ts';
 import { readDiscover } from '../configuration/state/index.ts';
 import type { Batch, ResourceStore } from '../providers/index.ts';
+import { NAME_ERROR_AFTER_MS } from './limits.ts';
 import type { DiscoveredItem } from './state/commands.ts';
 import { discoverySource, hasDiscovered } from './state/discovery.ts';
 

@@ -1,7 +1,7 @@
 /** Tests which addresses are added, kept and removed over a series of DNS answers. */
 import { expect, it } from 'vitest';
-import { MISSED_ANSWERS_MIN, ABSENCE_GRACE_MAX_MS } from '../../limits.ts';
 import { KnownBackends } from './known-backends.ts';
+import { MISSED_ANSWERS_MIN, ABSENCE_GRACE_MAX_MS } from './limits.ts';
 import type { Unresolved } from './lookup.ts';
 
 const LIMITS = { removeAfterMs: 30_000, maxBackends: 100 };

@@ -4,7 +4,7 @@
  * missing from several answers for some time. Does no I/O.
  */
 import type { DiscoverConfig } from '@flotilla/shared/schema';
-import { MISSED_ANSWERS_MIN, ABSENCE_GRACE_MAX_MS, ABSENCE_GRACE_RATIO } from '../../limits.ts';
+import { MISSED_ANSWERS_MIN, ABSENCE_GRACE_MAX_MS, ABSENCE_GRACE_RATIO } from './limits.ts';
 import type { Answer, AnswerItem, Unresolved } from './lookup.ts';
 import type { DiscoveredItem } from './state/commands.ts';
 

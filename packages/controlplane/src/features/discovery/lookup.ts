@@ -6,7 +6,7 @@
 import type { SrvRecord } from 'node:dns';
 import { formatHostPort } from '@flotilla/shared';
 import type { DiscoverConfig } from '@flotilla/shared/schema';
-import { LOOKUP_TARGETS_CONCURRENT, LOOKUP_TARGETS_MAX } from '../../limits.ts';
+import { LOOKUP_TARGETS_CONCURRENT, LOOKUP_TARGETS_MAX } from './limits.ts';
 import { hasNoRecords, lookupErrorText, NameServers } from './name-servers.ts';
 import type { DiscoveredItem } from './state/commands.ts';
 

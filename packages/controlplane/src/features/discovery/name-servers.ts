@@ -3,7 +3,7 @@
  * it has other servers, so each server gets a resolver of its own. Resolvers retry truncated answers over TCP.
  */
 import { promises as dns } from 'node:dns';
-import { LOOKUP_ATTEMPTS_COUNT, LOOKUP_TIMEOUT_MS } from '../../limits.ts';
+import { LOOKUP_ATTEMPTS_COUNT, LOOKUP_TIMEOUT_MS } from './limits.ts';
 
 interface Server {
   /** Undefined for the system's configuration. */

@@ -7,7 +7,8 @@ import Type from 'typebox';
 import type { ApiContext } from '../../api/context.ts';
 import { fresh, idParameter, ReadQuery } from '../../api/exchange.ts';
 import { addRoute } from '../../api/route.ts';
-import { EXPLAIN_HEADERS_MAX } from '../../limits.ts';
+
+const EXPLAIN_HEADERS_MAX = 64;
 
 export interface ExplainContext extends ApiContext {
   /** Gives the same result on every node at the same revision. Throws NOT_FOUND for an unknown listener. */

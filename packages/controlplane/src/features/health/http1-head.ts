@@ -1,7 +1,7 @@
 /** Reads the response to an HTTP/1.1 check that needs no body, and stops as soon as the result is known. */
-import { PROBE_BODY_MAX_BYTES } from '../../limits.ts';
 import type { Attempt } from './attempt.ts';
 import { dependsOnHeaders, evaluateStatus } from './http-response.ts';
+import { PROBE_BODY_MAX_BYTES } from './limits.ts';
 import type { ProbeTarget } from './target.ts';
 
 /** Lines may end with a bare line feed (RFC 9112 §2.2), as those of shell scripts often do. */

@@ -4,14 +4,14 @@
  * checks do not use this path.
  */
 import { LEVEL_OF } from '@flotilla/shared';
+import { type BackendKey, backendKey, clusterLevel, type ReadonlyState } from '../../state-machine/index.ts';
 import {
   OBSERVE_BATCH_MAX,
   OBSERVE_BATCH_MS,
   OBSERVE_HEARTBEAT_MS,
   OBSERVE_RETRY_MS,
   OBSERVE_SOON_MS,
-} from '../../limits.ts';
-import { type BackendKey, backendKey, clusterLevel, type ReadonlyState } from '../../state-machine/index.ts';
+} from './limits.ts';
 import type { Opinion } from './opinion.ts';
 import type { Prober } from './prober.ts';
 import { checkId, hasFailureKinds, hasStrictObservations } from './state/checks.ts';

@@ -2,9 +2,9 @@
 import { NO_HEALTH_OVERLAY, overlayVerdicts } from '@flotilla/shared';
 import { waitFor } from '@flotilla/shared/testing';
 import { expect, it, onTestFinished } from 'vitest';
-import { OVERLAY_AFTER_MS, OVERLAY_LINGER_MS } from '../../limits.ts';
 import { compileRouting } from '../../state-machine/index.ts';
 import { sampleDocument, TestLog } from '../../state-machine/testing/log.ts';
+import { OVERLAY_AFTER_MS, OVERLAY_LINGER_MS } from './limits.ts';
 import { observeFields } from './observer.ts';
 import { shareEjection } from './outliers.ts';
 import { Overlay } from './overlay.ts';

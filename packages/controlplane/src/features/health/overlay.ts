@@ -3,10 +3,10 @@
  * the ejections that apply only to this node.
  */
 import { awaitsCheck, type HealthOverlay } from '@flotilla/shared';
-import { OVERLAY_AFTER_MS, OVERLAY_LINGER_MS } from '../../limits.ts';
 import type { Publisher } from '../../publish/publisher.ts';
 import { backendKey, type BackendKey, type ReadonlyState } from '../../state-machine/index.ts';
 import { EJECTION_FORGET_MS } from '../../state/limits.ts';
+import { OVERLAY_AFTER_MS, OVERLAY_LINGER_MS } from './limits.ts';
 import { isDown, isUsable, type LocalFacts, localVerdicts } from './local-verdicts.ts';
 import type { Prober } from './prober.ts';
 import { checkId } from './state/checks.ts';

@@ -6,11 +6,11 @@ import { connect as connectHttp2, constants, type ClientHttp2Session, type Clien
 import type { Socket } from 'node:net';
 import { errorText, targetText } from '@flotilla/shared';
 import { examinesBody } from '@flotilla/shared/schema';
-import { PROBE_BODY_MAX_BYTES } from '../../limits.ts';
 import type { Attempt, Outcome } from './attempt.ts';
 import { down } from './conversation.ts';
 import { hostField, httpFields, requestFields } from './http-request.ts';
 import { busy, evaluatePage, evaluateRole, evaluateStatus, mayReportRole } from './http-response.ts';
+import { PROBE_BODY_MAX_BYTES } from './limits.ts';
 import { evaluateBody, evaluateEncoding } from './scripts/http-body.ts';
 import type { ProbeTarget } from './target.ts';
 

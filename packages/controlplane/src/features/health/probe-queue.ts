@@ -8,7 +8,7 @@ import {
   PROBE_BURST_EVERY_MS,
   PROBES_OPEN_MAX_COUNT,
   PROBES_OPEN_PER_POOL_COUNT,
-} from '../../limits.ts';
+} from './limits.ts';
 
 /** The fraction of the file descriptor limit that probes may use. The rest is left for traffic. */
 const DESCRIPTORS_RATIO = 0.25;

@@ -18,12 +18,12 @@ import {
 } from '@flotilla/shared/runtime';
 import { examinesBody } from '@flotilla/shared/schema';
 import { networkErrorText } from '../../rpc/network-error.ts';
-import { PROBE_DETAIL_MAX_BYTES } from '../../limits.ts';
 import type { Attempt } from './attempt.ts';
 import { Conversation, type Outcome, type Reading, type StartTls } from './conversation.ts';
 import { type Deadline, Deadlines } from './deadlines.ts';
 import { http1Request, withClientAddress } from './http-request.ts';
 import { http1Reader } from './http1-head.ts';
+import { PROBE_DETAIL_MAX_BYTES } from './limits.ts';
 import { probeGrpc, probeHttp2 } from './probe-h2.ts';
 import { checkHttpBody, fetchPage } from './scripts/http-body.ts';
 import { checkMysql } from './scripts/mysql.ts';

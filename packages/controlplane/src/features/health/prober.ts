@@ -10,10 +10,10 @@
  * to the time of its start.
  */
 import { nearestAlignedMs } from '@flotilla/shared/runtime';
-import { PROBE_JITTER_RATIO, PROBE_LATE_MS } from '../../limits.ts';
 import { SERVER_FULL } from './attempt.ts';
 import { type Deadline, Deadlines } from './deadlines.ts';
 import { type LateMemory, type WeighedResult, weighLateness } from './late-checks.ts';
+import { PROBE_JITTER_RATIO, PROBE_LATE_MS } from './limits.ts';
 import { type Opinion, type OpinionMemory, type PriorHealth, UNREACHABLE_CODES, updateOpinion } from './opinion.ts';
 import { NO_SOCKET, probe } from './probe.ts';
 import { ProbeQueue } from './probe-queue.ts';

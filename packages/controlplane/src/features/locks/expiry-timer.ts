@@ -4,9 +4,12 @@
  */
 import { alignedInterval, logFailure, type Logger } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../../host/cluster-host.ts';
-import { LEASE_CHECK_MAX_MS, LEASE_CHECK_MIN_MS } from '../../limits.ts';
 import { leaseEndMs, leaseFreeMs } from './state/leases.ts';
 import type { LeaseRow } from './state/tables.ts';
+
+/** Minimum and maximum interval at which the leader checks for expired leases. */
+const LEASE_CHECK_MIN_MS = 10;
+const LEASE_CHECK_MAX_MS = 250;
 
 export class LeaseExpiryTimer {
   readonly #host: ClusterHost;

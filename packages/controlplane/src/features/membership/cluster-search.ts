@@ -7,10 +7,10 @@
 import type { PeerContact } from '@flotilla/raft';
 import { errorText, formatHostPort, type HostPort, parseHostPort } from '@flotilla/shared';
 import { alignedInterval, type Logger } from '@flotilla/shared/runtime';
-import { SEARCH_EVERY_MS, SEARCH_LOG_EVERY_MS, SEARCH_LOG_AFTER_MS } from '../../limits.ts';
 import { nameOf } from '../../host/cluster-host.ts';
 import { callNode } from '../../rpc/node-call.ts';
 import type { NodeTls } from '../../rpc/node-tls.ts';
+import { SEARCH_EVERY_MS, SEARCH_LOG_EVERY_MS, SEARCH_LOG_AFTER_MS } from './limits.ts';
 
 export interface ClusterSearchOptions {
   readonly contacts: () => readonly PeerContact[];

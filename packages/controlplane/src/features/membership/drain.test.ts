@@ -1,9 +1,9 @@
 /** Tests the planned drain of a node: the order of the phases, the deadline, and the node's local actions. */
 import { describe, expect, it } from 'vitest';
-import { ADDRESSES_MOVE_MAX_MS } from '../../limits.ts';
 import { LocalDrain } from '../../publish/local-drain.ts';
 import type { DrainRow } from '../../state-machine/index.ts';
 import { drainStep } from './drain.ts';
+import { ADDRESSES_MOVE_MAX_MS } from './limits.ts';
 
 const propagationMs = 3_000;
 

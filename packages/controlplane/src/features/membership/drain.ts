@@ -5,8 +5,8 @@
  * connections are drained up to a deadline, and then it stands by. Phases are stored in the log and timed in log time,
  * so a new leader resumes where the previous one stopped.
  */
-import { ADDRESSES_MOVE_MAX_MS } from '../../limits.ts';
 import type { DrainPhase, DrainRow } from '../../state-machine/index.ts';
+import { ADDRESSES_MOVE_MAX_MS } from './limits.ts';
 
 export interface DrainView {
   /** The node runs, even if it is stalled. */

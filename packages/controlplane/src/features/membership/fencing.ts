@@ -2,8 +2,8 @@
 import type { Divergence } from '@flotilla/raft';
 import { logFailure, type Logger } from '@flotilla/shared/runtime';
 import { type ClusterHost, nameOf } from '../../host/cluster-host.ts';
-import { TRANSFER_TIMEOUT_MS } from '../../limits.ts';
 import { clusterLevel, commandLevel, differences } from '../../state-machine/index.ts';
+import { TRANSFER_TIMEOUT_MS } from './limits.ts';
 import { healthySuccessor } from './replacement.ts';
 import { readFence } from './state/fence.ts';
 import type { Inspection } from './state/commands.ts';

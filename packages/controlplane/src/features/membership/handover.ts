@@ -2,8 +2,8 @@
 import { logFailure, type Logger } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import { nameOf } from '../../host/cluster-host.ts';
-import { TRANSFER_TIMEOUT_MS } from '../../limits.ts';
 import type { Peers } from '../../rpc/peers.ts';
+import { TRANSFER_TIMEOUT_MS } from './limits.ts';
 import { leaderCandidates } from './replacement.ts';
 
 /** Returns an up-to-date voter that has not reported a full disk, or null if there is none. */

@@ -6,7 +6,6 @@ import { FlotillaError, formatHostPort, type HostPort, type JoinResponse, parseH
 import type { RequestOrigin } from '../../api/exchange.ts';
 import { type ClusterHost, nameOf } from '../../host/cluster-host.ts';
 import { noLeaderError } from '../../host/no-leader.ts';
-import { REMOVAL_TIMEOUT_MS, TRANSFER_TIMEOUT_MS } from '../../limits.ts';
 import type { NodeStatusReader } from '../../node/node-status.ts';
 import type { StartupGate } from '../../node/startup-gate.ts';
 import type { ControlSettings } from '../../ports.ts';
@@ -14,6 +13,7 @@ import type { CallAs, Caller } from '../../rpc/delegated-call.ts';
 import type { JoinRequest } from '../../rpc/node-call.ts';
 import type { NodeTls } from '../../rpc/node-tls.ts';
 import { successorWithSpace } from './handover.ts';
+import { REMOVAL_TIMEOUT_MS, TRANSFER_TIMEOUT_MS } from './limits.ts';
 import { pollLiveness, assertSafeDrain, type LivenessPoll } from './liveness-probe.ts';
 import { join, remove } from './membership.ts';
 

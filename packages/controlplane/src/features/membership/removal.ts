@@ -10,12 +10,12 @@ import type { PeerContact } from '@flotilla/raft';
 import { DATA_FILES, errorText, type HostPort, LEVEL_OF } from '@flotilla/shared';
 import { alignedInterval, type Logger } from '@flotilla/shared/runtime';
 import { type ClusterHost, nameOf, replicasOf } from '../../host/cluster-host.ts';
-import { REMOVAL_QUERIED_COUNT, SEARCH_EVERY_MS } from '../../limits.ts';
 import { readSuccessor } from '../../recovery/successor.ts';
 import type { Peers } from '../../rpc/peers.ts';
 import { clusterLevel, DRAIN_DEADLINE_DEFAULT_MS, type DrainRow } from '../../state-machine/index.ts';
 import { REMOVED } from '../../views/readiness.ts';
 import { propagationMs } from '../configuration/state/index.ts';
+import { REMOVAL_QUERIED_COUNT, SEARCH_EVERY_MS } from './limits.ts';
 import { mayBeAbsent } from './returning.ts';
 
 export interface RemovalOptions {

@@ -5,9 +5,9 @@
 import { type HostPort, parseHostPort } from '@flotilla/shared';
 import { alignedInterval, logFailure, type Logger } from '@flotilla/shared/runtime';
 import { type ClusterHost, nameOf } from '../../host/cluster-host.ts';
-import { SEARCH_EVERY_MS } from '../../limits.ts';
 import type { Member } from '../../node/member.ts';
 import { clusterLevel, commandLevel } from '../../state-machine/index.ts';
+import { SEARCH_EVERY_MS } from './limits.ts';
 import { absenceOf, isLeaving, mayReturn } from './state/absence.ts';
 
 /** Handles the queries of replicas that are not in the Raft configuration. */

@@ -18,10 +18,10 @@ import {
   WriteQuery,
 } from '../../api/exchange.ts';
 import { addRoute } from '../../api/route.ts';
-import { DRAIN_PROPAGATION_MAX_MS } from '../../limits.ts';
 import type { JoinRequest } from '../../rpc/node-call.ts';
 import { clusterLevel, DRAIN_MAX_MS } from '../../state-machine/index.ts';
 import { drainView } from '../../views/status.ts';
+import { DRAIN_PROPAGATION_MAX_MS } from './limits.ts';
 import { drainVoters } from './liveness-probe.ts';
 import type { MemberChanges } from './member-changes.ts';
 

@@ -16,10 +16,10 @@ import {
   PIN_PROPOSAL_WORDS,
   type PendingPinsView,
 } from '@flotilla/shared';
-import { PIN_BATCH_MS } from '../../limits.ts';
 import { FULL_MESH_MAX_COUNT, isFullMesh } from '../../state/full-mesh.ts';
 import { clusterLevel, PIN_PARTITIONS_COUNT, type ReadonlyState } from '../../state-machine/index.ts';
 import { PinStore } from '../../state/pin-store.ts';
+import { PIN_BATCH_MS } from './limits.ts';
 import { PinBroker } from './pin-broker.ts';
 import { isSweepPaused, MERGE_GRACE_MS, pinAffinity, pinSeconds } from './state/pinning.ts';
 

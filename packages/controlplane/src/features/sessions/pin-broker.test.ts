@@ -2,7 +2,7 @@
 import { PIN_NEEDED, PIN_PROPOSAL_WORDS } from '@flotilla/shared';
 import { waitFor } from '@flotilla/shared/testing';
 import { afterEach, describe, expect, it } from 'vitest';
-import { PIN_BATCH_MAX, PIN_COMMANDS_MAX, PIN_QUEUE_MAX } from '../../limits.ts';
+import { PIN_BATCH_MAX, PIN_COMMANDS_MAX, PIN_QUEUE_MAX } from './limits.ts';
 import { PinBroker } from './pin-broker.ts';
 
 class Log {

@@ -17,7 +17,7 @@ import {
   PIN_LAG_MAX_MS,
   PIN_QUEUE_MAX,
   PIN_RETRY_MS,
-} from '../../limits.ts';
+} from './limits.ts';
 
 const SLOT = PIN_PROPOSAL_WORDS - 1;
 

@@ -6,10 +6,10 @@ import Type from 'typebox';
 import type { ApiContext } from '../../api/context.ts';
 import { commit, fresh, idParameter, list, NoQuery, originOf, ReadQuery } from '../../api/exchange.ts';
 import { addRoute } from '../../api/route.ts';
-import { SESSION_CLEARS_CONCURRENT } from '../../limits.ts';
 import { sessionKeyOf, sessionName } from '../../secrets/session-names.ts';
 import { PIN_PARTITIONS_COUNT, type ReadonlyState, SESSION_KEY_MAX_CHARS } from '../../state-machine/index.ts';
 import { openCursor, sealCursor } from './cursors.ts';
+import { SESSION_CLEARS_CONCURRENT } from './limits.ts';
 import { readSession, readSessions, type SessionPage } from './state/pin-reads.ts';
 
 const SessionsQuery = closed({

@@ -3,8 +3,8 @@
  * errors and its BGP sessions.
  */
 import { LEVEL_OF, type SteeringReport } from '@flotilla/shared';
-import { STEERING_REASONS_MAX } from '../../limits.ts';
 import { TEXT_MAX_CHARS } from '../../state-machine/index.ts';
+import { STEERING_REASONS_MAX } from './limits.ts';
 import type { SteeringAgentRow } from './state/tables.ts';
 
 type AgentFacts = Omit<SteeringAgentRow, 'session' | 'sinceMs'>;

@@ -2,10 +2,10 @@
 import { LEVEL_OF, type SteeringReport } from '@flotilla/shared';
 import { logFailure, type Logger } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../../host/cluster-host.ts';
-import { STEERING_SETTLED_MS } from '../../limits.ts';
 import { clusterLevel } from '../../state-machine/index.ts';
 import { activeSteering } from '../configuration/state/index.ts';
 import { agentFacts, unknownFacts } from './agent-report.ts';
+import { STEERING_SETTLED_MS } from './limits.ts';
 import type { PodReach, SteeringAgentRow } from './state/tables.ts';
 
 /** A test instance with a port offset must not take the addresses of the real node: clients would find no listener on them. */

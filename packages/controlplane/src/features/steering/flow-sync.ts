@@ -5,7 +5,7 @@
 import { FlotillaError, type FlowSyncResult, type SteeringPort } from '@flotilla/shared';
 import type { MemberCall } from '../../rpc/peer-client.ts';
 import type { ClusterHost } from '../../host/cluster-host.ts';
-import { FLOW_SYNC_RETRY_MS, FLOW_SYNC_CHECK_MS, FLOW_SYNC_TIMEOUT_MS } from '../../limits.ts';
+import { FLOW_SYNC_RETRY_MS, FLOW_SYNC_CHECK_MS, FLOW_SYNC_TIMEOUT_MS } from './limits.ts';
 
 export interface FlowSyncOptions {
   readonly host: ClusterHost;

@@ -1,7 +1,7 @@
 /** Decides when a node without a quorum may take addresses without a lease. */
 import type { ClusterHost } from '../../host/cluster-host.ts';
-import { ORPHAN_AFTER_MS, ORPHAN_TURN_MS } from '../../limits.ts';
 import { activeSteering } from '../configuration/state/index.ts';
+import { ORPHAN_AFTER_MS, ORPHAN_TURN_MS } from './limits.ts';
 
 /**
  * Later turns are shorter, or the last of fifty nodes would wait for four minutes. Their probes overlap, but a node that

@@ -1,8 +1,8 @@
 /** Tests the search in the log of failed requests. */
 import { waitFor } from '@flotilla/shared/testing';
 import { expect, it } from 'vitest';
-import { FAILURES_KEPT_COUNT } from '../../limits.ts';
 import { FailureLog, FailureLogs } from './failure-log.ts';
+import { FAILURES_KEPT_COUNT } from './limits.ts';
 
 const LINE = { listener: 'web', client: '10.0.0.1', requestId: 'a', status: 502, reason: '' };
 

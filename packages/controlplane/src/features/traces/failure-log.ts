@@ -1,6 +1,6 @@
 /** The latest failures of this node. They are in memory only, and bounded. */
 import type { AccessRecord, FailedRequest } from '@flotilla/shared';
-import { FAILURES_KEPT_COUNT, FAILURE_TEXT_MAX_CHARS, OTHER_FAILURES_KEPT_COUNT } from '../../limits.ts';
+import { FAILURES_KEPT_COUNT, FAILURE_TEXT_MAX_CHARS, OTHER_FAILURES_KEPT_COUNT } from './limits.ts';
 import { shortened } from './trace-store.ts';
 import type { FailureFilter } from './types.ts';
 

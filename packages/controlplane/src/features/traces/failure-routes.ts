@@ -7,9 +7,9 @@ import type { ApiContext } from '../../api/context.ts';
 import { fanOut, type PeerResult } from '../../api/fan-out.ts';
 import { JOURNAL_PARAMETERS, timeOf } from '../../api/journal-query.ts';
 import { addRoute } from '../../api/route.ts';
-import { FAILURES_KEPT_COUNT, FAILURES_SHOWN_COUNT, FAILURES_SHOWN_MAX_COUNT } from '../../limits.ts';
 import { type FailureLog, type FailureLogs, isInPeriod } from './failure-log.ts';
 import { peerErrors } from '../../api/peer-errors.ts';
+import { FAILURES_KEPT_COUNT, FAILURES_SHOWN_COUNT, FAILURES_SHOWN_MAX_COUNT } from './limits.ts';
 import type { FailureFilter } from './types.ts';
 
 export interface FailureContext extends ApiContext {

@@ -11,7 +11,7 @@ import type { ApiContext } from '../../api/context.ts';
 import { NoQuery } from '../../api/exchange.ts';
 import { fanOut, type PeerResult } from '../../api/fan-out.ts';
 import { addRoute } from '../../api/route.ts';
-import { TRACE_DEFAULT_SECONDS, TRACE_MAX_SECONDS } from '../../limits.ts';
+import { TRACE_DEFAULT_SECONDS, TRACE_MAX_SECONDS } from './limits.ts';
 import type { TraceStore } from './trace-store.ts';
 import type { TraceTerms } from './types.ts';
 

@@ -10,8 +10,8 @@ import {
   type TracedRequest,
   type TraceSpec,
 } from '@flotilla/shared';
-import { TRACE_LINES_MAX_COUNT, TRACES_MAX_COUNT, TRACE_TEXT_MAX_CHARS } from '../../limits.ts';
 import type { Publisher } from '../../publish/publisher.ts';
+import { TRACE_LINES_MAX_COUNT, TRACES_MAX_COUNT, TRACE_TEXT_MAX_CHARS } from './limits.ts';
 import type { TraceTerms } from './types.ts';
 
 interface StoredTrace {

@@ -5,9 +5,9 @@ import type { ApiContext } from '../../api/context.ts';
 import { callerOf, ReadQuery } from '../../api/exchange.ts';
 import { fanOut, type PeerResult } from '../../api/fan-out.ts';
 import { addRoute } from '../../api/route.ts';
-import { SERIES_PEER_TIMEOUT_MS } from '../../limits.ts';
 import { peerErrors } from '../../api/peer-errors.ts';
 import { currentView, isNodeTraffic } from './current-view.ts';
+import { SERIES_PEER_TIMEOUT_MS } from './limits.ts';
 
 /**
  * A result is shared, so that the cost does not grow with the number of open dashboards. One that took long to compute is

@@ -2,9 +2,9 @@
  * Recent request rates and latencies, kept in memory: series for the charts, and current figures for the map.
  * @dependsOn configuration, overload
  */
-import { SERIES_COLLECT_MS } from '../../limits.ts';
 import type { Feature } from '../../node/feature.ts';
 import { currentTrafficRoutes } from './current-routes.ts';
+import { SERIES_COLLECT_MS } from './limits.ts';
 import { outcomeRoutes } from './outcome-routes.ts';
 import { RouteMetrics } from './route-metrics.ts';
 import { seriesRoutes } from './routes.ts';

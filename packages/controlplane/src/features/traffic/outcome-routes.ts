@@ -8,7 +8,7 @@ import { idParameter } from '../../api/exchange.ts';
 import { fanOut } from '../../api/fan-out.ts';
 import { peerErrors } from '../../api/peer-errors.ts';
 import { addRoute } from '../../api/route.ts';
-import { SERIES_PEER_TIMEOUT_MS } from '../../limits.ts';
+import { SERIES_PEER_TIMEOUT_MS } from './limits.ts';
 
 type NodeOutcomes = PoolOutcomes['nodes'][number];
 

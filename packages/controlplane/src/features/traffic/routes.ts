@@ -10,14 +10,14 @@ import type { ApiContext } from '../../api/context.ts';
 import { idParameter } from '../../api/exchange.ts';
 import { fanOut } from '../../api/fan-out.ts';
 import { addRoute } from '../../api/route.ts';
+import { SERIES_STEP_MS } from '../../limits.ts';
 import {
   SERIES_PEER_TIMEOUT_MS,
   SERIES_LAG_MS,
   SERIES_SHOWN_COUNT,
   SERIES_SHOWN_MAX,
-  SERIES_STEP_MS,
   SERIES_STEPS_COUNT,
-} from '../../limits.ts';
+} from './limits.ts';
 import type { TrafficSampler } from './sampler.ts';
 import type { SeriesSelection, SeriesScope } from './series-store.ts';
 import { nodeSeries, seriesView, type Source } from './series-view.ts';

@@ -3,10 +3,11 @@
  * totals that polled peers report, so that their history is still available after they fail.
  */
 import type { NodeSeries, ProxyStats, SharedMemory } from '@flotilla/shared';
-import { SERIES_COLLECT_MS, SERIES_STEP_MS } from '../../limits.ts';
+import { SERIES_STEP_MS } from '../../limits.ts';
 import type { Member } from '../../node/member.ts';
 import type { Publisher } from '../../publish/publisher.ts';
 import type { RecentLoad } from '../../rpc/peers.ts';
+import { SERIES_COLLECT_MS } from './limits.ts';
 import { type NodeGauges, SeriesIntake } from './series-intake.ts';
 import { type SeriesSelection, type SeriesScope, SeriesStore } from './series-store.ts';
 import { WallTicker } from './wall-ticker.ts';

@@ -3,8 +3,8 @@
  * starts is only a baseline, because the counters may include older traffic.
  */
 import type { ProxyStats } from '@flotilla/shared';
-import { SERIES_BACKENDS_MAX } from '../../limits.ts';
 import { BUCKETS_COUNT, Load, packedTraffic } from '../../metrics/load.ts';
+import { SERIES_BACKENDS_MAX } from './limits.ts';
 
 /** The current state of the node, which complements the counters. */
 export interface NodeGauges {

@@ -3,8 +3,8 @@
  * traffic, so an idle node uses almost no memory. The upper bound is set in limits.ts.
  */
 import type { NodeSeries } from '@flotilla/shared';
-import { SERIES_RANKED_MAX, SERIES_STEPS_COUNT } from '../../limits.ts';
 import { Load, packedEnd, packedTraffic } from '../../metrics/load.ts';
+import { SERIES_RANKED_MAX, SERIES_STEPS_COUNT } from './limits.ts';
 import { type Frame, REST_KEY } from './series-intake.ts';
 
 /** A node's value for one step: packed figures (see load.ts), 0 if it was idle, or null if unknown. */

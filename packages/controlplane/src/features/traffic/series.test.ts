@@ -1,9 +1,9 @@
 /** Tests the conversion of cumulative counters to traffic series, on one node and across nodes. */
 import type { NodeSeries, ProxyStats } from '@flotilla/shared';
 import { expect, it } from 'vitest';
-import { SERIES_BACKENDS_MAX, SERIES_STEPS_COUNT } from '../../limits.ts';
 import { NO_STATS } from '../../testing/proxy-thread.ts';
 import { BUCKETS_COUNT } from '../../metrics/load.ts';
+import { SERIES_BACKENDS_MAX, SERIES_STEPS_COUNT } from './limits.ts';
 import { type NodeGauges, SeriesIntake } from './series-intake.ts';
 import { SeriesStore } from './series-store.ts';
 import { seriesView, type Source } from './series-view.ts';

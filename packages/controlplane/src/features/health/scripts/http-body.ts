@@ -1,7 +1,7 @@
 /** HTTP checks that read the body: the rules for all HTTP versions, and the scripts for HTTP/1.1. */
 import type { HealthSpec } from '@flotilla/shared';
 import { examinesBody } from '@flotilla/shared/schema';
-import { PROBE_BODY_MAX_BYTES } from '../../../limits.ts';
+import { PROBE_BODY_MAX_BYTES } from '../limits.ts';
 import { quote, quoteExpected, regexOf, utf8 } from '../bytes.ts';
 import { type Conversation, down, type Outcome, type Reading, up } from '../conversation.ts';
 import { http1Request } from '../http-request.ts';

@@ -1,6 +1,6 @@
 /** Sends the DNS view and the ACME challenges to the steering agent whenever they change. */
 import { type AcmeChallenge, type DnsChallenge, type DnsView, isIpv6, type SteeringPort } from '@flotilla/shared';
-import { DNS_REST_RATIO } from '../../../limits.ts';
+import { DNS_REST_RATIO } from '../limits.ts';
 import type { ReadonlyState } from '../../../state-machine/index.ts';
 import { steeringOf } from '../../configuration/state/index.ts';
 import { dnsSerial } from '../state/dns.ts';

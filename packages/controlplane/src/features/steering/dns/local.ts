@@ -3,12 +3,8 @@
  * date.
  */
 import type { ClusterHost } from '../../../host/cluster-host.ts';
-import {
-  DNS_CONFIRM_EVERY_MS,
-  DNS_CONFIRM_RETRY_MS,
-  DNS_CURRENT_FOR_MS,
-  PEER_POLL_TIMEOUT_MS,
-} from '../../../limits.ts';
+import { PEER_POLL_TIMEOUT_MS } from '../../../limits.ts';
+import { DNS_CONFIRM_EVERY_MS, DNS_CONFIRM_RETRY_MS, DNS_CURRENT_FOR_MS } from '../limits.ts';
 import { servedAddresses } from '../../../node/public-addresses.ts';
 import type { ControlSettings } from '../../../ports.ts';
 import type { MemberCall } from '../../../rpc/peer-client.ts';

@@ -7,7 +7,7 @@ import { createSocket, type RemoteInfo, type Socket } from 'node:dgram';
 import { lookup } from 'node:dns/promises';
 import { once } from 'node:events';
 import type { HostPort } from '@flotilla/shared';
-import { KEEP_ALIVE_RESOLVE_MS } from '../../../limits.ts';
+import { KEEP_ALIVE_RESOLVE_MS } from '../limits.ts';
 import type { Message } from './protocol.ts';
 import { whenAddressExists } from '../../../node/when-address-exists.ts';
 

@@ -2,7 +2,7 @@
  * The holder of the keep-alive protocol: sends keep-alives, computes from the acknowledgements how long it may rely on each lease,
  * and keeps the terms of its leases up to date. Pure: the time is a parameter.
  */
-import { KEEP_ALIVE_TOKENS_MAX_COUNT } from '../../../limits.ts';
+import { KEEP_ALIVE_TOKENS_MAX_COUNT } from '../limits.ts';
 import type { KeepAliveTerms } from '../../locks/state/index.ts';
 import type { Ack, AddressLease, Effects, LeaseView } from './protocol.ts';
 

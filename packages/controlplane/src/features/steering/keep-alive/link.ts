@@ -8,12 +8,7 @@ import { type HostPort, parseHostPort } from '@flotilla/shared';
 import { LEASE_DEFAULT_MS } from '@flotilla/shared/schema';
 import { logFailure, type Logger } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../../../host/cluster-host.ts';
-import {
-  KEEP_ALIVE_WARN_AFTER_MS,
-  LEASE_PROPOSAL_RETRY_MS,
-  RENEWALS_MAX,
-  SUSPECT_LEADER_RATIO,
-} from '../../../limits.ts';
+import { KEEP_ALIVE_WARN_AFTER_MS, LEASE_PROPOSAL_RETRY_MS, RENEWALS_MAX, SUSPECT_LEADER_RATIO } from '../limits.ts';
 import type { Peer } from './datagrams.ts';
 import type { AddressLease, LeaseView, OwnToken, Proposal } from './protocol.ts';
 import type { FromThread, ThreadData, ToThread } from './thread.ts';

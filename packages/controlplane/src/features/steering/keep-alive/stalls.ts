@@ -1,5 +1,5 @@
 /** Remembers the longest stall of the last day, from which `flotilla doctor` recommends a lease. Pure. */
-import { STALLS_KEPT_HOURS } from '../../../limits.ts';
+import { STALLS_KEPT_HOURS } from '../limits.ts';
 
 const HOUR_MS = 3_600_000;
 

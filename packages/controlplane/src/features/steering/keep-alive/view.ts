@@ -1,11 +1,11 @@
 /** Derives the input of the keep-alive protocol from the replicated state, and chooses the voters. */
+import { RENEW_EVERY_MS } from '../../../limits.ts';
 import {
   LEASE_UNLOGGED_MAX_MS,
-  RENEW_EVERY_MS,
   RENEWALS_PER_LEASE_COUNT,
   STORE_ABSENT_MAX_MS,
   STORE_VOTERS_MAX_COUNT,
-} from '../../../limits.ts';
+} from '../limits.ts';
 import { clusterLevel, commandLevel, type ReadonlyState } from '../../../state-machine/index.ts';
 import { steeringOf } from '../../configuration/state/index.ts';
 import { keepAliveLeases, type KeepAliveTerms, leaseVoters, tokenAt, withSlackMs } from '../../locks/state/index.ts';

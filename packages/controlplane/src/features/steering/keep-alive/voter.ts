@@ -3,7 +3,7 @@
  * holder is unresponsive. It never combines the two in a way that lets a holder rely on a lease that has ended. Pure:
  * the time is a parameter.
  */
-import { LEASE_PROPOSAL_RETRY_MS, RENEWALS_PER_LEASE_COUNT } from '../../../limits.ts';
+import { LEASE_PROPOSAL_RETRY_MS, RENEWALS_PER_LEASE_COUNT } from '../limits.ts';
 import type { Ack, AddressLease, Effects, KeepAlive, LeaseView } from './protocol.ts';
 
 interface Watched {

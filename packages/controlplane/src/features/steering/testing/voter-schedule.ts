@@ -2,7 +2,7 @@
  * One random schedule in a `LeaseWorld` in which only a few nodes vote. The leader changes the voters as fast as it may.
  * Then the holder loses every node that the quorum can spare, and the leader removes them while they may still run.
  */
-import { LEASE_UNLOGGED_MAX_MS } from '../../../limits.ts';
+import { LEASE_UNLOGGED_MAX_MS } from '../limits.ts';
 import { leasesFollowVoters } from '../../locks/state/index.ts';
 import { LeaseNode } from './lease-node.ts';
 import { ADDRESS, LEASE, LeaseWorld, SeededRandom } from './lease-world.ts';

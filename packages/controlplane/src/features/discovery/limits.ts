@@ -1,0 +1,23 @@
+/** The limits and timeouts of backend discovery through DNS. */
+
+/** Maximum number of concurrent DNS lookups for backend discovery. */
+export const LOOKUPS_CONCURRENT_MAX = 32;
+/** Timeout for one query to one DNS server, and the number of attempts. */
+export const LOOKUP_TIMEOUT_MS = 2_000;
+export const LOOKUP_ATTEMPTS_COUNT = 2;
+/** A pool is reported as out of date if its lookup has not ended this long after it was due. */
+export const LOOKUP_OVERDUE_MS = 30_000;
+/** Maximum number of SRV targets that one lookup resolves, in total and concurrently. */
+export const LOOKUP_TARGETS_MAX = 1_000;
+export const LOOKUP_TARGETS_CONCURRENT = 16;
+
+/** An address is removed only after it was missing from this many consecutive DNS answers. */
+export const MISSED_ANSWERS_MIN = 3;
+/**
+ * If addresses have returned after an absence, missing addresses are kept for this multiple of that absence, up to a
+ * maximum.
+ */
+export const ABSENCE_GRACE_RATIO = 3;
+export const ABSENCE_GRACE_MAX_MS = 1_800_000;
+/** A DNS name is reported as failing after this long without an answer. */
+export const NAME_ERROR_AFTER_MS = 10_000;
