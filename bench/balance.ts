@@ -1,12 +1,13 @@
 /**
  * Compares the response times of a cluster with those of one HAProxy, which sees all requests.
  *
- *   ./scripts/with-node node bench/balance.ts [--only even,dead,...] [--nodes 3] [--seconds 20] [--seed 1]
- *       [--against 0.5.0] [--delay-ms 20] [--algorithm least-connections]
+ *   ./scripts/with-node node bench/balance.ts [--only even,dead,...] [--nodes 3] [--seconds 20] [--rounds 1]
+ *       [--seed 1] [--against 0.5.0] [--delay-ms 20] [--algorithm least-connections]
  *
  * Each product has two pools of twelve single-worker backends: `least` balances by load, and `limit` allows one request
- * per backend. All pools get the same seeded requests. `SCENARIOS` lists the values of --only. --against adds a cluster
- * of a released version, and --delay-ms delays the nodes' calls to each other in each direction. Needs haproxy.
+ * per backend. All pools get the same seeded requests, and each round has the next seed. `SCENARIOS` lists the values of
+ * --only. --against adds a cluster of a released version, and --delay-ms delays the nodes' calls to each other in each
+ * direction. Needs haproxy.
  */
 import { spawn } from 'node:child_process';
 import { appendFileSync, mkdtempDisposableSync, writeFileSync } from 'node:fs';
@@ -21,6 +22,8 @@ import { REPOSITORY } from '../test/harness/process.ts';
 import { Network, UNKNOWN_SENDER } from '../test/harness/relay.ts';
 import { RELEASES, releasedCode } from '../test/harness/released-code.ts';
 import { type Outcome, SlowWorkers, type Workload } from './harness/slow-workers.ts';
+import { median } from './harness/testbed.ts';
+import { sum, withInterval } from './harness/verdict.ts';
 
 const text = (value: string) => ({ type: 'string', default: value }) as const;
 const { values } = parseArgs({
@@ -28,6 +31,7 @@ const { values } = parseArgs({
     only: text('even,dead'),
     nodes: text('3'),
     seconds: text('20'),
+    rounds: text('1'),
     seed: text('1'),
     against: { type: 'string' },
     'delay-ms': text('0'),
@@ -122,18 +126,28 @@ function measure(side: Side, pool: Pool, workload: Workload): Promise<Outcome> {
 }
 
 /** Slow requests leave the CPUs mostly idle, so the sides run at the same time. With fast ones they take turns. */
-async function compare(scenario: string, pool: Pool, workload: Workload): Promise<void> {
+async function runRound(pool: Pool, workload: Workload): Promise<Outcome[]> {
   const runs: Promise<Outcome>[] = [];
   for (const side of sides) {
     runs.push(measure(side, pool, workload));
     // Without an offset, each request would compete for the CPUs with its copies at the other sides.
     await (workload.serviceMs < USUAL.serviceMs ? runs.at(-1) : sleep(100));
   }
-  const outcomes = await Promise.all(runs);
-  for (const [index, { meanMs, failed, peak }] of outcomes.entries()) {
-    const label = `${scenario}, ${pool}: ${sides[index]!.name}`.padEnd(30);
-    const ratio = (meanMs / outcomes[0]!.meanMs).toFixed(2);
-    console.log(`${label}${meanMs.toFixed(1).padStart(9)} ms  ${ratio} of HAProxy  ${failed} failed  peak ${peak}`);
+  return Promise.all(runs);
+}
+
+async function compare(scenario: string, pool: Pool, workload: Workload): Promise<void> {
+  const rounds: Outcome[][] = [];
+  for (let round = 0; round < Number(values.rounds); round += 1)
+    rounds.push(await runRound(pool, { ...workload, seed: workload.seed + round }));
+  for (const [index, { name }] of sides.entries()) {
+    const own = rounds.map((outcomes) => outcomes[index]!);
+    const meanMs = median(own.map((outcome) => outcome.meanMs)).toFixed(1);
+    const ratio = withInterval(rounds.map((outcomes) => outcomes[index]!.meanMs / outcomes[0]!.meanMs));
+    const failed = sum(own.map((outcome) => outcome.failed));
+    const peak = Math.max(...own.map((outcome) => outcome.peak));
+    const label = `${scenario}, ${pool}: ${name}`.padEnd(30);
+    console.log(`${label}${meanMs.padStart(9)} ms  ${ratio} of HAProxy  ${failed} failed  peak ${peak}`);
   }
 }
 
@@ -154,7 +168,7 @@ for (const [scenario, changes] of Object.entries(SCENARIOS)) {
   }
   const workload = { ...USUAL, ...changes };
   // Until V8 has optimized the code of every thread, this rate can overload a small machine.
-  if (scenario === 'short') for (const pool of POOLS) await compare('cold', pool, workload);
+  if (scenario === 'short') for (const pool of POOLS) await runRound(pool, workload);
   if (scenario === 'long') await Promise.all(POOLS.map((pool) => compare(scenario, pool, workload)));
   else for (const pool of POOLS) await compare(scenario, pool, workload);
 }

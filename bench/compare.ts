@@ -1,30 +1,32 @@
 /**
- * Regenerates the proxy table of docs/performance.md: one node with one proxy thread beside HAProxy, nginx, Traefik and
- * Caddy. The default run takes about ten minutes.
+ * Regenerates the table of CPU time and memory in docs/performance.md: one node with one proxy thread beside HAProxy,
+ * nginx, Traefik and Caddy. The default run takes about twenty minutes.
  *
  *   ./scripts/with-node node bench/compare.ts --install     once; needs micromamba and the network
- *   ./scripts/with-node node bench/compare.ts [--write] [--rounds 3] [--seconds 1.2] [--rate 2000] [--peers DIR]
- *       [--only flotilla,nginx,traefik,caddy] [--workloads get,paced,...]
+ *   ./scripts/with-node node bench/compare.ts [--write] [--starts 5] [--peers DIR]
+ *       [--only flotilla,flotilla:epoll,nginx,traefik,caddy] [--workloads get,paced,...]
  *
  * --install puts nginx, Traefik and Caddy from conda-forge into --peers, by default .tools/peers. HAProxy is the
  * reference and always runs. The contestant `flotilla:VALUE` is a node with FLOTILLA_PROXY_IO=VALUE, and
- * `flotilla@PATH` one with another launcher, for paired runs. `WORKLOADS` lists the workloads. --rate is the
- * requests per second of the workload `paced`. --write also puts the table into docs/performance.md.
+ * `flotilla@PATH` one with another launcher. `WORKLOADS` lists the workloads. --write also puts the table into
+ * docs/performance.md.
  *
- * The proxy runs on core 0, the origins and the load generator on core 1. Contestants take turns within each round,
- * because the machine's speed drifts, and are paused in between, so that their timers do not disturb the others.
+ * The proxies run on core 0, the origins and the load generator on core 1. After a warm-up, each contestant takes turns
+ * of 50 ms with HAProxy, because the machine's speed drifts. Two processes of the same program differ by a few percent,
+ * so each start gives a single ratio, and the confidence interval comes from several starts. The certificates have
+ * ECDSA P-256 keys. The progress messages show the kind of handshake that each contestant really made.
+ *
  * Needs haproxy, nginx, wrk, h2load (nghttp2), openssl and ports 8101-8519, 9001-9023, 17410-17519 of 127.0.0.1.
  */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
-import { cpus, release, totalmem } from 'node:os';
 import { resolve } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { waitFor } from '@flotilla/shared/testing';
+import { alternate } from './harness/alternate.ts';
 import { observeHandshakes } from './harness/handshakes.ts';
-import { fullHandshakes, multiplexed, paced, resumedHandshakes, saturate, unaryCalls } from './harness/load.ts';
+import { type Completed, fullHandshakes, paced, resumedHandshakes, saturate } from './harness/load.ts';
 import {
   BACKEND_TLS_OFFSET,
   caddy,
@@ -38,30 +40,18 @@ import {
 } from './harness/peers.ts';
 import type { Certificate } from './harness/peers.ts';
 import { replaying } from './harness/replay.ts';
-import {
-  joinLoadCpu,
-  LAUNCHER,
-  originRequests,
-  residentMiB,
-  serves,
-  signalAll,
-  spread,
-  startCpuClock,
-  withTestbed,
-} from './harness/testbed.ts';
+import { joinLoadCpu, median, residentMiB, serves, startCpuClock, withTestbed } from './harness/testbed.ts';
 import type { Contestant, Testbed } from './harness/testbed.ts';
 import { BROWSER_FIELDS, BROWSERS, GRPC_CLIENTS } from './harness/traffic.ts';
+import { withInterval } from './harness/verdict.ts';
 
 const PACKAGES = ['nginx=1.31.1', 'traefik=3.7.1', 'caddy=2.11.2'];
 const DOCUMENT = fileURLToPath(new URL('../docs/performance.md', import.meta.url));
 const MARKED = /(?<=<!-- compare -->)[\s\S]*(?=<!-- \/compare -->)/;
 const CONNECTIONS = 64;
-/** Unmeasured load before each workload. A node needs longer, for its JIT compiler. */
-const WARM_UP_SECONDS = { node: 5, peer: 0.4 };
-/** Unmeasured load at the start of each round, while connections are set up and overdue timers run. */
-const RAMP_SECONDS = 0.25;
-/** The load outlasts the measurement by this time, which keeps the closing of connections out of it. */
-const TAIL_SECONDS = 0.05;
+const PACED_PER_SECOND = 2_000;
+/** The load on each side of a pair. A node needs a longer warm-up, for its JIT compiler. */
+const SECONDS = { node: { warmUp: 4, measured: 2 }, peer: { warmUp: 0.3, measured: 1 } };
 const OBSERVE_SECONDS = 0.3;
 
 const { values } = parseArgs({
@@ -69,11 +59,9 @@ const { values } = parseArgs({
     install: { type: 'boolean', default: false },
     write: { type: 'boolean', default: false },
     peers: { type: 'string', default: fileURLToPath(new URL('../.tools/peers', import.meta.url)) },
-    only: { type: 'string', default: 'flotilla,nginx,traefik,caddy' },
-    workloads: { type: 'string' },
-    rounds: { type: 'string', default: '3' },
-    seconds: { type: 'string', default: '1.2' },
-    rate: { type: 'string', default: '2000' },
+    only: { type: 'string', default: 'flotilla,flotilla:epoll,nginx,traefik,caddy' },
+    workloads: { type: 'string', default: 'get,browser,tls,close,handshake,64k,h2,grpc,paced' },
+    starts: { type: 'string', default: '5' },
   },
 });
 
@@ -82,8 +70,9 @@ interface Workload {
   /** The listener's distance from the contestant's HTTP port. */
   readonly offset?: number;
   readonly path?: string;
-  /** Generates the load. A generator with a fixed rate returns the p99 latency in milliseconds. */
-  readonly load: (url: string, seconds: number, connections: number) => Promise<unknown>;
+  readonly load: (url: string, seconds: number, connections: number) => Promise<Completed>;
+  /** The load has a fixed rate. Its sides take no turns, because requests would pile up and share one wake-up. */
+  readonly isPaced?: boolean;
   /** Each request has its own TLS handshake. */
   readonly handshakes?: boolean;
   /** Contestants that are not set up for this workload. */
@@ -92,8 +81,8 @@ interface Workload {
 
 const WORKLOADS: Readonly<Record<string, Workload>> = {
   get: { title: 'small GETs, keep-alive', load: saturate },
-  tls: { title: 'small GETs over TLS, keep-alive', offset: TLS_OFFSET, load: saturate },
-  browser: { title: "small GETs with a browser's headers", load: (...common) => saturate(...common, BROWSER_FIELDS) },
+  browser: { title: "… with a browser's headers", load: (...common) => saturate(...common, BROWSER_FIELDS) },
+  tls: { title: '… over TLS', offset: TLS_OFFSET, load: saturate },
   close: { title: 'a connection per request', load: (...common) => saturate(...common, ['Connection: close']) },
   resumed: {
     title: 'a resumed TLS handshake per request',
@@ -110,19 +99,11 @@ const WORKLOADS: Readonly<Record<string, Workload>> = {
     load: saturate,
     without: ['caddy'],
   },
-  h2: { title: 'browser traffic over HTTP/2 and TLS', offset: TLS_OFFSET, load: replaying(BROWSERS) },
-  'h2-small': { title: 'small GETs over HTTP/2 and TLS', offset: TLS_OFFSET, load: multiplexed },
+  h2: { title: 'browsers over HTTP/2 and TLS', offset: TLS_OFFSET, load: replaying(BROWSERS) },
   grpc: {
     title: 'unary gRPC calls',
     offset: GRPC_OFFSET,
     load: replaying(GRPC_CLIENTS),
-    without: ['traefik', 'caddy'],
-  },
-  'grpc-h2load': {
-    title: 'identical gRPC calls with a Content-Length',
-    offset: GRPC_OFFSET,
-    path: '/bench.Echo/Say',
-    load: unaryCalls,
     without: ['traefik', 'caddy'],
   },
   'backend-tls': {
@@ -132,8 +113,12 @@ const WORKLOADS: Readonly<Record<string, Workload>> = {
     without: ['traefik', 'caddy'],
   },
   paced: {
-    title: `small GETs at ${Number(values.rate).toLocaleString('en')} per second`,
-    load: (url, seconds, connections) => paced(url, seconds, connections, Number(values.rate)),
+    title: `small GETs at ${PACED_PER_SECOND.toLocaleString('en')} per second`,
+    isPaced: true,
+    async load(url, seconds, connections) {
+      await paced(url, seconds, connections, PACED_PER_SECOND);
+      return { requests: seconds * PACED_PER_SECOND };
+    },
   },
 };
 
@@ -144,6 +129,20 @@ interface Entrant extends Contestant {
 
 interface Running extends Entrant {
   readonly pid: number;
+}
+
+/** The CPU time per request of a contestant and of HAProxy, measured together. */
+interface Pair {
+  readonly referenceUs: number;
+  readonly ownUs: number;
+}
+
+/** The results of one start. HAProxy comes first in `titles` and `peaksMiB`. */
+interface Start {
+  readonly titles: readonly string[];
+  readonly peaksMiB: readonly number[];
+  /** For each workload, the pair of each other contestant, or null if it is not set up for that workload. */
+  readonly pairs: readonly (readonly (Pair | null)[])[];
 }
 
 function version(program: string, flag: string): string {
@@ -171,142 +170,103 @@ function entrant(testbed: Testbed, tls: Certificate, name: string, slot: number)
   return { ...flotilla(name, slot), title: label.replace('flotilla', 'Flotilla').replace(':', ', ') };
 }
 
-/** Lets a contestant run for the duration of `act`, and leaves it paused. */
-async function turn<T>({ name, pid, port }: Running, act: () => T | Promise<T>): Promise<T> {
-  signalAll(pid, 'SIGCONT');
-  await waitFor(`a response from ${name}`, () => serves(port));
-  const result = await act();
-  signalAll(pid, 'SIGSTOP');
-  return result;
-}
-
-interface Sample {
-  readonly usPerRequest: number;
-  readonly p99Ms: number | null;
-}
-
-function generate({ port }: Running, { offset = 0, path = '/', load }: Workload, seconds: number): Promise<unknown> {
+function generate({ port }: Running, { offset = 0, path = '/', load }: Workload, seconds: number): Promise<Completed> {
   const origin = offset === TLS_OFFSET ? 'https://localhost' : 'http://127.0.0.1';
   return load(`${origin}:${port + offset}${path}`, seconds, CONNECTIONS);
 }
 
-/** Returns the CPU time per request within a running load. Generators report only totals, so the origins count. */
-async function cost(pid: number, seconds: number): Promise<number> {
-  await sleep(RAMP_SECONDS * 1000);
-  const usedUs = startCpuClock(pid);
-  const before = await originRequests();
-  await sleep(seconds * 1000);
-  return usedUs() / ((await originRequests()) - before);
+const secondsOf = ({ name }: Running) => (name.startsWith('flotilla') ? SECONDS.node : SECONDS.peer);
+
+async function warmUp(contestant: Running, workload: Workload, factor: number): Promise<void> {
+  // Closing connections invalidates compiled code the first time, so that has to happen within the warm-up.
+  for (const share of [1 / 3, 2 / 3])
+    await generate(contestant, workload, secondsOf(contestant).warmUp * factor * share);
+  if (workload.handshakes !== true) return;
+  const load = (url: string): Promise<unknown> => workload.load(url, OBSERVE_SECONDS, 1);
+  console.error(`  ${contestant.name}: ${await observeHandshakes(contestant.port + TLS_OFFSET, load)}`);
 }
 
-const takingPart = (all: readonly Running[], { without = [] }: Workload): Running[] =>
-  all.filter(({ name }) => !without.includes(name));
+async function measure(reference: Running, contestant: Running, workload: Workload): Promise<Pair> {
+  const { measured } = secondsOf(contestant);
+  const sides = [reference, contestant].map((side) => ({
+    pid: side.pid,
+    load: (seconds: number) => generate(side, workload, seconds),
+  }));
+  const pacedCost = async ({ pid, load }: (typeof sides)[number]): Promise<number> => {
+    const usedUs = startCpuClock(pid);
+    const { requests } = await load(measured * sides.length);
+    return usedUs() / requests;
+  };
+  const [referenceUs = NaN, ownUs = NaN] =
+    workload.isPaced === true
+      ? await Promise.all(sides.map(pacedCost))
+      : (await alternate(sides, measured)).map(({ cpuUs }) => cpuUs);
+  console.error(`  ${contestant.name}: ${ownUs.toFixed(1)} µs, HAProxy: ${referenceUs.toFixed(1)} µs`);
+  return { referenceUs, ownUs };
+}
 
-async function warmUp(all: readonly Running[], workload: Workload, factor: number): Promise<void> {
-  for (const contestant of takingPart(all, workload)) {
-    const seconds = contestant.name.startsWith('flotilla') ? WARM_UP_SECONDS.node * factor : WARM_UP_SECONDS.peer;
-    // Closing connections invalidates compiled code the first time, so that has to happen within the warm-up.
-    for (const share of [1 / 3, 2 / 3]) await turn(contestant, () => generate(contestant, workload, seconds * share));
+async function measureStart(testbed: Testbed, workloads: readonly Workload[]): Promise<Start> {
+  const tls = testbed.certificate();
+  const names = [...new Set(['haproxy', ...values.only.split(',')])];
+  const entrants = names.map((name, slot) => entrant(testbed, tls, name, slot));
+  await testbed.startOrigin();
+  const all: Running[] = [];
+  for (const item of entrants) {
+    all.push({ ...item, pid: await testbed.start(item, '0') });
+    await waitFor(`a response from ${item.name}`, () => serves(item.port));
   }
-}
-
-/** Returns the samples of each contestant, one per round. */
-async function measure(all: readonly Running[], workload: Workload): Promise<Sample[][]> {
-  const samples = new Map(all.map((contestant) => [contestant, [] as Sample[]]));
-  const able = takingPart(all, workload);
-  const seconds = Number(values.seconds);
-  for (let round = 1; round <= Number(values.rounds); round += 1) {
-    process.stderr.write(`  round ${round}, µs per request:`);
-    // Reversing the order cancels a steady drift.
-    for (const contestant of round % 2 === 1 ? able : able.toReversed()) {
-      const [usPerRequest, result] = await turn(contestant, () =>
-        Promise.all([
-          cost(contestant.pid, seconds),
-          generate(contestant, workload, RAMP_SECONDS + seconds + TAIL_SECONDS),
-        ]),
-      );
-      samples.get(contestant)?.push({ usPerRequest, p99Ms: typeof result === 'number' ? result : null });
-      process.stderr.write(`  ${contestant.name} ${usPerRequest.toFixed(1)}`);
-    }
-    process.stderr.write('\n');
-  }
-  return [...samples.values()];
-}
-
-/** Returns the cells of a row: the reference's CPU time, and the others' as multiples of it in the same round. */
-function costs([reference = [], ...others]: readonly Sample[][]): string[] {
-  const referenceUs = reference.map(({ usPerRequest }) => usPerRequest);
-  const ratio = ({ usPerRequest }: Sample, round: number): number => usPerRequest / (referenceUs[round] ?? NaN);
-  const cells = others.map((samples) => (samples.length === 0 ? 'not measured' : spread(samples.map(ratio), 2)));
-  return [spread(referenceUs, 1, ' µs'), ...cells];
-}
-
-async function tabulate(all: readonly Running[], workloads: readonly Workload[]): Promise<string[][]> {
-  const rows: string[][] = [];
-  const memory: string[][] = [];
-  const peaks = (): string[] => all.map(({ pid }) => `${residentMiB(pid, 'VmHWM').toFixed(0)} MiB`);
-  for (const [at, workload] of workloads.entries()) {
-    console.error(`[${at + 1}/${workloads.length}, ${process.uptime().toFixed(0)} s] ${workload.title}`);
+  const [reference, ...others] = all as [Running, ...Running[]];
+  const pairs: (Pair | null)[][] = [];
+  for (const workload of workloads) {
+    console.error(workload.title);
     // The first workload also has to compile the code that all workloads share.
-    await warmUp(all, workload, at === 0 ? 2 : 1);
-    const samples = await measure(all, workload);
-    rows.push([workload.title, ...costs(samples)]);
-    const p99s = samples.map((own) => own.flatMap(({ p99Ms }) => p99Ms ?? []));
-    if (p99s.flat().length > 0) rows.push(['… p99 latency', ...p99s.map((own) => spread(own, 2, ' ms'))]);
-    if (workload.handshakes === true) {
-      const load = (url: string): Promise<unknown> => workload.load(url, OBSERVE_SECONDS, 1);
-      const kinds: string[] = [];
-      for (const item of all) kinds.push(await turn(item, () => observeHandshakes(item.port + TLS_OFFSET, load)));
-      rows.push(['… as observed (TLS 1.3)', ...kinds]);
+    const factor = pairs.length === 0 ? 2 : 1;
+    await warmUp(reference, workload, factor);
+    const row: (Pair | null)[] = [];
+    for (const contestant of others) {
+      const takesPart = workload.without?.includes(contestant.name) !== true;
+      if (takesPart) await warmUp(contestant, workload, factor);
+      row.push(takesPart ? await measure(reference, contestant, workload) : null);
     }
-    if (at === 0 && workloads.length > 1) memory.push([`peak memory: ${workload.title}`, ...peaks()]);
+    pairs.push(row);
   }
-  return [...rows, ...memory, ['peak memory: whole run', ...peaks()]];
+  return { titles: all.map(({ title }) => title), peaksMiB: all.map(({ pid }) => residentMiB(pid, 'VmHWM')), pairs };
 }
 
-function markdown(all: readonly Running[], rows: readonly string[][]): string {
-  const system = /PRETTY_NAME="(.*)"/.exec(readFileSync('/etc/os-release', 'utf8'))?.[1] ?? 'unknown distribution';
-  const hardware = `${cpus().length} cores (${cpus()[0]?.model}), ${(totalmem() / 2 ** 30).toFixed(0)} GiB`;
+function markdown(starts: readonly Start[], workloads: readonly Workload[]): string {
+  const titles = starts[0]?.titles ?? [];
+  const costs = workloads.map(({ title }, row) => {
+    const columns = titles.slice(1).map((_, column) => starts.flatMap(({ pairs }) => pairs[row]?.[column] ?? []));
+    const referenceUs = median(columns.flat().map((pair) => pair.referenceUs));
+    const ratios = columns.map((pairs) => pairs.map((pair) => pair.ownUs / pair.referenceUs));
+    return [title, `${referenceUs.toFixed(0)} µs`, ...ratios.map((own) => (own.length === 0 ? '' : withInterval(own)))];
+  });
+  const peaks = titles.map((_, column) => median(starts.map(({ peaksMiB }) => peaksMiB[column] ?? NaN)));
+  const rows = [...costs, ['peak memory', ...peaks.map((peak) => `${peak.toFixed(0)} MiB`)]];
   return [
-    "CPU time per request, as a multiple of HAProxy's in the same round; lower is better.",
-    `Each cell has the median and the range of ${values.rounds} rounds of ${values.seconds} s.`,
-    `The load comes from ${CONNECTIONS} connections, as fast as possible unless a rate is given.`,
-    '',
-    `| | ${all.map(({ title }) => title).join(' | ')} |`,
-    `|---|${'---:|'.repeat(all.length)}`,
+    `| | ${titles.join(' | ')} |`,
+    `|---|${'--:|'.repeat(titles.length)}`,
     ...rows.map((cells) => `| ${cells.join(' | ')} |`),
-    '',
-    `Machine: ${hardware}, ${system}, Linux ${/^[\d.]+/.exec(release())?.[0]}.`,
-    `Flotilla ${version(LAUNCHER, '--version')} on Node.js ${process.versions.node}.`,
-    'The certificates have ECDSA P-256 keys.',
-    "HAProxy is the system's build. The other peers are conda-forge's, whose nginx is built with `--with-debug`.",
   ].join('\n');
 }
 
-function compare(): Promise<string> {
-  const workloads = (values.workloads?.split(',') ?? Object.keys(WORKLOADS)).map((name) => {
+async function compare(): Promise<string> {
+  const workloads = values.workloads.split(',').map((name) => {
     const workload = WORKLOADS[name];
     if (workload === undefined) throw new Error(`Unknown workload ${name}. Use ${Object.keys(WORKLOADS).join(', ')}.`);
     return workload;
   });
-  for (const option of ['rounds', 'seconds', 'rate'] as const)
-    if (!(Number(values[option]) > 0)) throw new Error(`--${option} must be a positive number.`);
+  const count = Number(values.starts);
+  if (!Number.isInteger(count) || count < 1) throw new Error('--starts must be a positive integer.');
   // The host's configuration could select other TLS groups, and only for the programs that use its OpenSSL.
   process.env['OPENSSL_CONF'] = '/dev/null';
   joinLoadCpu();
-  return withTestbed(async (testbed) => {
-    const tls = testbed.certificate();
-    const names = [...new Set(['haproxy', ...values.only.split(',')])];
-    const entrants = names.map((name, slot) => entrant(testbed, tls, name, slot));
-    await testbed.startOrigin();
-    const all: Running[] = [];
-    for (const item of entrants) {
-      console.error(`starting ${item.title}`);
-      const running = { ...item, pid: await testbed.start(item, '0') };
-      await turn(running, () => all.push(running));
-    }
-    return markdown(all, await tabulate(all, workloads));
-  });
+  const starts: Start[] = [];
+  while (starts.length < count) {
+    console.error(`[${starts.length + 1}/${count}, ${process.uptime().toFixed(0)} s]`);
+    starts.push(await withTestbed((testbed) => measureStart(testbed, workloads)));
+  }
+  return markdown(starts, workloads);
 }
 
 if (values.install) {

@@ -1,13 +1,13 @@
 /**
- * Compares the working tree with the last release, and fails unless every cost is shown to be at most 5 % higher.
- * The default run takes about five minutes.
+ * Compares the working tree with the last release, and fails unless every cost is shown to be within its limit.
+ * The default run takes about ten minutes.
  *
  *   ./scripts/with-node node bench/ratchet.ts [--against VERSION|COMMIT,...] [--only h1,h2,...] [--starts 4]
- *       [--io epoll]
+ *       [--copies 1]
  *
  * `MEASURES` lists the values of --only. The exit code is 0 for a pass, 1 for a loss or an error, and 2 if a measure is
- * inconclusive. In that case, repeat it with more --starts. --io sets `proxyIo` for the requests to the working tree,
- * so together with `--against HEAD` it compares an I/O implementation with the default.
+ * inconclusive. In that case, repeat it with more --starts. --copies runs several demos of each version in every start,
+ * which yields that many ratios for the idle measures in the same time.
  *
  * All versions run at the same time, and under load they take short turns. Two processes with the same code still
  * differ by a few percent, in what the JIT compiler and the allocator have done. So all turns of one start count as a
@@ -43,6 +43,8 @@ import { estimate, exitCodeOf, LIMIT, sum } from './harness/verdict.ts';
 const MEASURES = {
   'start-up': 'CPU ms until the first response',
   h1: 'CPU µs per request',
+  'h1-epoll': 'CPU µs per request',
+  'small-epoll': 'CPU µs per request',
   'low-load': 'CPU µs per request',
   connections: 'CPU µs per connection',
   h2: 'CPU µs per request',
@@ -54,6 +56,8 @@ const MEASURES = {
   'writes-256': 'elapsed µs per write',
 };
 type Measure = keyof typeof MEASURES;
+/** The limits that differ from `LIMIT`. These requests are the cheapest, so any work per request weighs most here. */
+const LIMITS: Partial<Record<Measure, number>> = { h1: 1.07, 'h1-epoll': 1.07, 'small-epoll': 1.07 };
 /** Takes one cost for each launcher. */
 type Report = (measure: Measure, costs: readonly number[]) => void;
 
@@ -63,13 +67,16 @@ const SECONDS = {
   requests: { warmUp: 6, measured: 3 },
   lowLoad: { measured: 2 },
   // A younger node spends up to a fifth of its time on compiling, so its cost would depend on its exact age.
-  idle: { warmUp: 30, measured: 6 },
+  idle: { warmUp: 30, measured: 15 },
   writes: { warmUp: 6, measured: 2 },
 };
 const [browsers, grpcClients] = [replaying(BROWSERS), replaying(GRPC_CLIENTS)];
+const browse = (port: number, seconds: number) =>
+  saturate(`http://127.0.0.1:${port}/shop/`, seconds, CONCURRENCY, BROWSER_FIELDS);
 const REQUESTS = {
-  h1: (port: number, seconds: number) =>
-    saturate(`http://127.0.0.1:${port}/shop/`, seconds, CONCURRENCY, BROWSER_FIELDS),
+  h1: browse,
+  'h1-epoll': browse,
+  'small-epoll': (port: number, seconds: number) => saturate(`http://127.0.0.1:${port}/`, seconds, CONCURRENCY),
   connections: (port: number, seconds: number) =>
     saturate(`http://127.0.0.1:${port}/`, seconds, CONCURRENCY, ['Connection: close']),
   h2: (port: number, seconds: number) => browsers(`https://localhost:${port + TLS_OFFSET}`, seconds, CONCURRENCY),
@@ -80,12 +87,13 @@ const { values } = parseArgs({
   options: {
     against: { type: 'string', default: LAST_RELEASE },
     only: { type: 'string', default: Object.keys(MEASURES).join() },
-    io: { type: 'string' },
+    copies: { type: 'string', default: '1' },
     starts: { type: 'string', default: '4' },
   },
 });
-const starts = Number(values.starts);
-if (!Number.isInteger(starts) || starts < 1) throw new Error('--starts must be a positive integer.');
+const [starts, copies] = [Number(values.starts), Number(values.copies)];
+if (![starts, copies].every((count) => Number.isInteger(count) && count > 0))
+  throw new Error('--starts and --copies must be positive integers.');
 const versions = values.against.split(',');
 /** For each selected measure and each start, the costs of the working tree and then of `versions`. */
 const results = new Map<Measure, (readonly number[])[]>();
@@ -102,12 +110,16 @@ interface StartedNode {
   readonly startUpMs: number;
 }
 
-async function startNodes(testbed: Testbed, launchers: readonly string[]): Promise<StartedNode[]> {
+/** `product` is `flotilla`, or `flotilla:IO` for another I/O implementation than the default. */
+async function startNodes(
+  testbed: Testbed,
+  launchers: readonly string[],
+  product = 'flotilla',
+): Promise<StartedNode[]> {
   await testbed.startOrigin();
   return Promise.all(
     launchers.map(async (launcher, slot) => {
-      const io = launcher === LAUNCHER && values.io !== undefined ? `:${values.io}` : '';
-      const node = flotilla(`flotilla${io}@${launcher}`, slot);
+      const node = flotilla(`${product}@${launcher}`, slot);
       const pid = await testbed.start(node, '0');
       await waitFor(`a response from ${node.name}`, () => serves(node.port));
       return { pid, port: node.port, startUpMs: cpuUs(pid) / 1000 };
@@ -123,6 +135,23 @@ async function lowLoadCost({ pid, port }: StartedNode): Promise<number> {
   return usedUs() / (SECONDS.lowLoad.measured * perSecond);
 }
 
+/** Returns each node's CPU time per request, after a warm-up. */
+async function requestCosts(nodes: readonly StartedNode[], name: keyof typeof REQUESTS): Promise<number[]> {
+  const sides = nodes.map(({ pid, port }) => ({ pid, load: (seconds: number) => REQUESTS[name](port, seconds) }));
+  // Closing connections invalidates compiled code the first time, so that has to happen within the warm-up.
+  await alternate(sides, SECONDS.requests.warmUp / 3);
+  await alternate(sides, (SECONDS.requests.warmUp * 2) / 3);
+  return (await alternate(sides, SECONDS.requests.measured)).map((cost) => cost.cpuUs);
+}
+
+/** Docker forbids io_uring by default, so nodes in containers use epoll. */
+async function measureEpoll(testbed: Testbed, launchers: readonly string[], report: Report): Promise<void> {
+  const workloads = (['h1-epoll', 'small-epoll'] as const).filter((name) => wants(name));
+  if (workloads.length === 0) return;
+  const nodes = await startNodes(testbed, launchers, 'flotilla:epoll');
+  for (const name of workloads) report(name, await requestCosts(nodes, name));
+}
+
 async function measureNodes(testbed: Testbed, launchers: readonly string[], report: Report): Promise<void> {
   const workloads = (['h1', 'connections', 'h2', 'grpc'] as const).filter(
     (name) => wants(name, 'peak-memory') || (name === 'h1' && wants('low-load')),
@@ -132,12 +161,7 @@ async function measureNodes(testbed: Testbed, launchers: readonly string[], repo
   const startUps = nodes.map(({ startUpMs }) => startUpMs);
   report('start-up', startUps);
   for (const name of workloads) {
-    const sides = nodes.map(({ pid, port }) => ({ pid, load: (seconds: number) => REQUESTS[name](port, seconds) }));
-    // Closing connections invalidates compiled code the first time, so that has to happen within the warm-up.
-    await alternate(sides, SECONDS.requests.warmUp / 3);
-    await alternate(sides, (SECONDS.requests.warmUp * 2) / 3);
-    const costs = (await alternate(sides, SECONDS.requests.measured)).map((cost) => cost.cpuUs);
-    report(name, costs);
+    report(name, await requestCosts(nodes, name));
     if (name !== 'h1' || !wants('low-load')) continue;
     // Most of the code is compiled by now. The first run is the warm-up for the rest.
     await Promise.all(nodes.map(lowLoadCost));
@@ -147,29 +171,40 @@ async function measureNodes(testbed: Testbed, launchers: readonly string[], repo
   report('peak-memory', peaks);
 }
 
-async function startDemos(testbed: Testbed, launchers: readonly string[]): Promise<Demo[]> {
+/** Returns the demos of each copy. Copies start one after another, so that no demo is too slow to elect a leader. */
+async function startDemos(testbed: Testbed, launchers: readonly string[], count: number): Promise<Demo[][]> {
   if (!wants('idle-cpu', 'idle-memory', 'writes-64', 'writes-256')) return [];
-  return Promise.all(launchers.map((launcher, slot) => addDemo(testbed, launcher, slot)));
+  const all: Demo[][] = [];
+  for (let copy = 0; copy < count; copy += 1) {
+    const firstSlot = copy * launchers.length;
+    all.push(await Promise.all(launchers.map((launcher, slot) => addDemo(testbed, launcher, firstSlot + slot))));
+  }
+  return all;
+}
+
+async function measureIdle(demos: readonly Demo[], report: Report): Promise<void> {
+  const clocks = demos.map(({ nodePids }) => nodePids.map(startCpuClock));
+  await sleep(SECONDS.idle.measured * 1000);
+  const percents = clocks.map((own) => sum(own.map((usedUs) => usedUs())) / SECONDS.idle.measured / 1e4);
+  report('idle-cpu', percents);
+  const sizes = demos.map(({ nodePids }) => sum(nodePids.map((pid) => residentMiB(pid))));
+  report('idle-memory', sizes);
 }
 
 /** The single nodes are measured while the demos warm up. */
 async function measureAll(testbed: Testbed, launchers: readonly string[], report: Report): Promise<void> {
-  const demos = await startDemos(testbed, launchers);
+  const demoCopies = await startDemos(testbed, launchers, copies);
   const warmMs = performance.now() + SECONDS.idle.warmUp * 1000;
   await testbed.scoped(() => measureNodes(testbed, launchers, report));
+  await testbed.scoped(() => measureEpoll(testbed, launchers, report));
   if (wants('idle-cpu', 'idle-memory')) {
     await sleep(Math.max(0, warmMs - performance.now()));
-    const clocks = demos.map(({ nodePids }) => nodePids.map(startCpuClock));
-    await sleep(SECONDS.idle.measured * 1000);
-    const percents = clocks.map((own) => sum(own.map((usedUs) => usedUs())) / SECONDS.idle.measured / 1e4);
-    report('idle-cpu', percents);
-    const sizes = demos.map(({ nodePids }) => sum(nodePids.map((pid) => residentMiB(pid))));
-    report('idle-memory', sizes);
+    await Promise.all(demoCopies.map((demos) => measureIdle(demos, report)));
   }
   if (!wants('writes-64', 'writes-256')) return;
   const script = testbed.file('weights.lua', WEIGHT_CHANGES);
   const write = async (connections: number, eachSeconds: number): Promise<number[]> => {
-    const sides = demos.map(async ({ pid, api }) => {
+    const sides = (demoCopies[0] ?? []).map(async ({ pid, api }) => {
       const url = api(await leaderNumber(api));
       return { pid, load: (seconds: number) => scripted(url, seconds, connections, script) };
     });
@@ -185,7 +220,7 @@ const launchers = [LAUNCHER, ...versions.map(launcherOf)];
 joinLoadCpu();
 // A start that has to fill the compile cache takes more memory than any later one.
 await withTestbed(async (testbed) => {
-  if ((await startDemos(testbed, launchers)).length === 0) await startNodes(testbed, launchers);
+  if ((await startDemos(testbed, launchers, 1)).length === 0) await startNodes(testbed, launchers);
 });
 for (let start = 1; start <= starts; start += 1) {
   console.error(`[${start}/${starts}, ${process.uptime().toFixed(0)} s]`);
@@ -199,18 +234,19 @@ for (let start = 1; start <= starts; start += 1) {
   await withTestbed((testbed) => measureAll(testbed, ordered, report));
 }
 
-console.log(`| measure | unit | against | its cost | working tree | ratio | 90 % interval | limit ${LIMIT} |`);
-console.log('|---|---|---|---:|---:|---:|---:|---|');
+console.log('| measure | unit | against | its cost | working tree | ratio | 90 % interval | limit | verdict |');
+console.log('|---|---|---|---:|---:|---:|---:|---:|---|');
 const rows = versions.flatMap((version, at) =>
   [...results].map(([measure, all]) => {
     const pairs = all.map(([after = NaN, ...others]) => ({ before: others[at] ?? NaN, after }));
-    return { measure, version, pairs, ...estimate(pairs.map(({ before, after }) => after / before)) };
+    const [ratios, limit] = [pairs.map(({ before, after }) => after / before), LIMITS[measure] ?? LIMIT];
+    return { measure, version, pairs, limit, ...estimate(ratios, limit) };
   }),
 );
-for (const { measure, version, pairs, ratio, low, high, verdict } of rows) {
+for (const { measure, version, pairs, limit, ratio, low, high, verdict } of rows) {
   const medians = (['before', 'after'] as const).map((side) => median(pairs.map((pair) => pair[side])).toFixed(1));
   const interval = Number.isNaN(low) ? 'unknown' : `${low.toFixed(3)}–${high.toFixed(3)}`;
-  const cells = [measure, MEASURES[measure], version, ...medians, ratio.toFixed(3), interval, verdict];
+  const cells = [measure, MEASURES[measure], version, ...medians, ratio.toFixed(3), interval, limit, verdict];
   console.log(`| ${cells.join(' | ')} |`);
 }
 const open = [...new Set(rows.filter(({ verdict }) => verdict === 'inconclusive').map(({ measure }) => measure))];

@@ -4,7 +4,8 @@
  *
  *   ./scripts/with-node node bench/writes.ts [--rounds 3] [--seconds 4] [--connections 1,64,256] [--at leader|follower]
  *
- * wrk sends HTTP requests to both, using etcd's JSON gateway. Needs wrk, etcd (etcd-server) and ports 12379-32380 and
+ * wrk sends HTTP requests to both, using etcd's JSON gateway. The two take turns in each round, and the ratios are those
+ * within a round, with their 90 % confidence interval. Needs wrk, etcd (etcd-server) and ports 12379-32380 and
  * 11401-13103 of 127.0.0.1.
  */
 import { spawn } from 'node:child_process';
@@ -17,6 +18,7 @@ import { waitFor } from '@flotilla/shared/testing';
 import { median, wrk } from './harness/testbed.ts';
 import type { TimedLoad } from './harness/testbed.ts';
 import { api, leaderNumber, NUMBERS, startDemo, stopDemo, WEIGHT_CHANGES } from './harness/demo-run.ts';
+import { withInterval } from './harness/verdict.ts';
 
 const { values } = parseArgs({
   options: {
@@ -81,7 +83,7 @@ async function etcdLeaderNumber(): Promise<number | null> {
 const targetFor = (leader: number): number => (values.at === 'leader' ? leader : (leader % NUMBERS.length) + 1);
 
 const etcd = startEtcd();
-const table: Record<string, Record<string, number>> = {};
+const table: Record<string, Record<string, number | string>> = {};
 try {
   await waitFor('etcd', () => acceptsWrites(etcdUrl(1)), { timeoutMs: 60_000 });
   const demo = await startDemo(join(folder, 'demo'));
@@ -96,12 +98,14 @@ try {
     for (const side of SIDES) write(side, 64, WARM_UP_SECONDS[side]);
     for (const connections of values.connections.split(',').map(Number)) {
       const loads: Record<keyof typeof sides, TimedLoad[]> = { etcd: [], flotilla: [] };
+      // Reversing the order cancels a steady drift of the machine's speed.
       for (let round = 0; round < Number(values.rounds); round += 1)
-        for (const side of SIDES) loads[side].push(write(side, connections, seconds));
+        for (const side of round % 2 === 0 ? SIDES : SIDES.toReversed())
+          loads[side].push(write(side, connections, seconds));
       const medianOf = (side: keyof typeof sides, field: keyof TimedLoad): number =>
         median(loads[side].map((load) => load[field]));
-      const ratioOf = (side: keyof typeof sides, field: keyof TimedLoad): number =>
-        Number((medianOf(side, field) / medianOf('etcd', field)).toFixed(2));
+      const ratioOf = (side: keyof typeof sides, field: keyof TimedLoad): string =>
+        withInterval(loads[side].map((load, round) => load[field] / (loads.etcd[round]?.[field] ?? NaN)));
       for (const side of SIDES)
         table[`${connections} connections, ${side}`] = {
           'writes/s': Math.round(medianOf(side, 'perSecond')),

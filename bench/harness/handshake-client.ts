@@ -1,6 +1,6 @@
 /**
  * Sends each request on a new TLS connection with a full handshake, which wrk and h2load cannot: both resume sessions.
- * Exits with an error if a request fails.
+ * Prints the number of requests, or exits with an error if one fails.
  *
  * Arguments: URL SECONDS CONNECTIONS
  */
@@ -19,6 +19,7 @@ const options = {
   rejectUnauthorized: false,
 };
 const endMs = performance.now() + Number(seconds) * 1000;
+let requests = 0;
 
 async function repeat(): Promise<void> {
   while (performance.now() < endMs) {
@@ -26,7 +27,9 @@ async function repeat(): Promise<void> {
     socket.write(`GET ${pathname} HTTP/1.1\r\nHost: ${hostname}\r\nConnection: close\r\n\r\n`);
     const response = await text(socket);
     if (!response.startsWith('HTTP/1.1 200')) throw new Error(`a request failed: ${response}`);
+    requests += 1;
   }
 }
 
 await Promise.all(Array.from({ length: Number(connections) }, repeat));
+console.log(requests);

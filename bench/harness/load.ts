@@ -3,12 +3,11 @@
  * Durations may be fractions of a second. Each function rejects if a request fails.
  */
 import { execFile } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { GRPC_MESSAGE } from './testbed.ts';
 
 const HANDSHAKE_CLIENT = fileURLToPath(new URL('handshake-client.ts', import.meta.url));
 /** The exit code with which timeout(1) reports that it has stopped its command. */
@@ -78,43 +77,25 @@ export function scripted(url: string, seconds: number, connections: number, scri
   return runWrk(url, seconds, connections, ['-s', script, '--timeout', String(Math.ceil(seconds) + 1)]);
 }
 
-/** Sends HTTP/2 requests as fast as possible, with eight of the `concurrency` requests on each connection. */
-export async function multiplexed(
-  url: string,
-  seconds: number,
-  concurrency: number,
-  options: readonly string[] = [],
-): Promise<void> {
-  const streams = [`-c${Math.ceil(concurrency / STREAMS_COUNT)}`, `-m${STREAMS_COUNT}`];
-  const text = await run(['h2load', ...streams, `-D${Math.round(seconds * 1000)}ms`, ...options, url]);
-  if (!/protocol: h2.* 0 failed.* 0 4xx, 0 5xx/s.test(text)) throw new Error(`h2load saw failures: ${text}`);
-}
-
-/** Like {@link multiplexed}, with unary gRPC calls. */
-export function unaryCalls(url: string, seconds: number, concurrency: number): Promise<void> {
-  return withTemporaryFile((body) => {
-    writeFileSync(body, GRPC_MESSAGE);
-    const fields = ['-H', 'content-type: application/grpc', '-H', 'te: trailers'];
-    return multiplexed(url, seconds, concurrency, ['-d', body, ...fields]);
-  });
-}
-
 /** Sends each request on a new TLS connection with a full handshake, as fast as possible. */
-export async function fullHandshakes(url: string, seconds: number, connections: number): Promise<void> {
-  await run([process.execPath, HANDSHAKE_CLIENT, url, String(seconds), String(connections)]);
+export async function fullHandshakes(url: string, seconds: number, connections: number): Promise<Completed> {
+  return {
+    requests: Number(await run([process.execPath, HANDSHAKE_CLIENT, url, String(seconds), String(connections)])),
+  };
 }
 
 /** Sends each request on a new TLS connection that resumes the previous session, as fast as possible. */
-export async function resumedHandshakes(url: string, seconds: number, connections: number): Promise<void> {
+export async function resumedHandshakes(url: string, seconds: number, connections: number): Promise<Completed> {
   // h2load's own time limit does not stop connections that are in a handshake, so it would never end.
   const limit = ['timeout', '--foreground', String(seconds)];
   const load = ['h2load', '--h1', `-c${connections}`, '-n1000000000', '-H', 'Connection: close', url];
-  await durationsUs(async (log) => {
+  const allUs = await durationsUs(async (log) => {
     const text = await run([...limit, ...load, log]).catch((error: { code?: unknown }) => {
       if (error.code !== TIMED_OUT) throw error;
     });
     if (text !== undefined) throw new Error(`h2load ended early: ${text}`);
   });
+  return { requests: allUs.length };
 }
 
 /**

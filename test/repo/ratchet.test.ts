@@ -1,6 +1,6 @@
 /** Tests the rule by which bench/ratchet.ts accepts or rejects a release. */
 import { expect, test } from 'vitest';
-import { estimate, exitCodeOf } from '../../bench/harness/verdict.ts';
+import { estimate, exitCodeOf, withInterval } from '../../bench/harness/verdict.ts';
 
 test.each([
   ['a steady loss of 4 %', 'pass', [1.039, 1.04, 1.041]],
@@ -20,6 +20,15 @@ test.each([
 test("the ratchet's bounds are those of Student's t for the logarithms of the ratios", () => {
   const { ratio, low, high } = estimate([1, 2, 3].map(Math.exp));
   expect([low, ratio, high].map((value) => Math.log(value).toFixed(3))).toEqual(['0.314', '2.000', '3.686']);
+});
+
+test('the ratchet applies the limit of a measure in place of the usual one', () => {
+  const ratios = [1.059, 1.06, 1.061];
+  expect([1.07, 1.06, 1.055].map((limit) => estimate(ratios, limit).verdict)).toEqual(['pass', 'inconclusive', 'loss']);
+});
+
+test('a ratio is printed with an interval only if there were several measurements', () => {
+  expect([withInterval([1.1, 1.2, 1.3]), withInterval([1.2])]).toEqual(['1.20 (1.04–1.38)', '1.20']);
 });
 
 test('the ratchet exits with 0 only if every measure has passed', () => {
