@@ -51,7 +51,7 @@ const MARKED = /(?<=<!-- compare -->)[\s\S]*(?=<!-- \/compare -->)/;
 const CONNECTIONS = 64;
 const PACED_PER_SECOND = 2_000;
 /** The load on each side of a pair. A node needs a longer warm-up, for its JIT compiler. */
-const SECONDS = { node: { warmUp: 4, measured: 2 }, peer: { warmUp: 0.3, measured: 1 } };
+const SECONDS = { node: { warmUp: 4, measured: 2 }, peer: { warmUp: 0.6, measured: 1 } };
 const OBSERVE_SECONDS = 0.3;
 
 const { values } = parseArgs({
