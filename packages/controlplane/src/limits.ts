@@ -150,22 +150,5 @@ export const RECOVERY_BATCH_COUNT = 1_024;
 /** Entries that `flotilla log` decodes at once. */
 export const LOG_READ_BATCH_COUNT = 256;
 
-/** How often a node renews the leases of its addresses; the shortest lease lasts six times as long. */
-export const RENEW_EVERY_MS = 250;
-export const STEERING_CHECK_MS = 250;
-/** Without virtual addresses, everything but the DNS view is checked only this often. */
-export const STEERING_DNS_ONLY_CHECK_MS = 1_000;
-/** How often a node with the kernel engine checks for unresponsive holders. */
-export const EARLY_TAKEOVER_CHECK_MS = 40;
-/**
- * How often a stopping node checks whether peers have taken over its addresses, and how long neighbors need to learn of
- * the move.
- */
-export const WITHDRAW_CHECK_MS = 10;
-export const NEIGHBOR_UPDATE_MS = 200;
-/** How long a stopping node waits for the rule that blocks new connections, and then for handshakes in progress. */
-export const STEERING_CLOSING_MAX_MS = 600;
-export const HANDSHAKE_GRACE_MS = 20;
-
 /** Sampling interval of the traffic charts. */
 export const SERIES_STEP_MS = 5_000;

@@ -1,7 +1,7 @@
 /** The two requests that a stopping node sends to its steering agent: one before its listeners close, and one after. */
 import { setTimeout as pause } from 'node:timers/promises';
 import type { SteeringPort } from '@flotilla/shared';
-import { HANDSHAKE_GRACE_MS, STEERING_CLOSING_MAX_MS } from '../../limits.ts';
+import { HANDSHAKE_GRACE_MS, STEERING_CLOSING_MAX_MS } from './limits.ts';
 
 export class ClosingHandshake {
   #closed: () => void = () => undefined;

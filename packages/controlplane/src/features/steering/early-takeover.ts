@@ -6,11 +6,10 @@
  * whereas a regular failover misses even the one at 1.7 s.
  */
 import { LEASE_OVERDUE_LEFT_MS, LEASE_OVERDUE_MIN_MS } from '@flotilla/shared';
-import { RENEW_EVERY_MS } from '../../limits.ts';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import { activeSteering } from '../configuration/state/index.ts';
 import { logRenewalEveryMs } from './keep-alive/schedule.ts';
-import { EARLY_TAKEOVER_VALID_MS } from './limits.ts';
+import { EARLY_TAKEOVER_VALID_MS, RENEW_EVERY_MS } from './limits.ts';
 import { addressLease, earlyTakeoverNode } from './state/address-plan.ts';
 
 export interface EarlyTakeoverOptions {

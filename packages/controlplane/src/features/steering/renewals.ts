@@ -6,7 +6,6 @@
 import { addressLifetimeSeconds, type ToSteering } from '@flotilla/shared';
 import { alignedInterval, logFailure, type Logger } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../../host/cluster-host.ts';
-import { RENEW_EVERY_MS } from '../../limits.ts';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import { activeSteering } from '../configuration/state/index.ts';
 import { isAddressLease } from '../locks/state/index.ts';
@@ -20,7 +19,7 @@ import {
   MISSED_RATIO,
 } from './keep-alive/schedule.ts';
 import { type OwnLease, renewedUntil, type LeaseStatus } from './agent-view.ts';
-import { ANYCAST_LIFE_MS, LEASE_LOST_MS, OVERDUE_LEAD_MS, RENEWALS_MAX } from './limits.ts';
+import { ANYCAST_LIFE_MS, LEASE_LOST_MS, OVERDUE_LEAD_MS, RENEWALS_MAX, RENEW_EVERY_MS } from './limits.ts';
 
 /** The leases and addresses that the node wants renewed. */
 export interface Renewable {

@@ -17,15 +17,15 @@ import {
 } from '@flotilla/shared';
 import { alignedInterval, logFailure } from '@flotilla/shared/runtime';
 import { LEASE_DEFAULT_MS } from '@flotilla/shared/schema';
+import { INCARNATION_BYTES } from '../../limits.ts';
 import {
-  INCARNATION_BYTES,
-  RENEW_EVERY_MS,
   EARLY_TAKEOVER_CHECK_MS,
+  NEIGHBOR_UPDATE_MS,
+  RENEW_EVERY_MS,
   STEERING_CHECK_MS,
   STEERING_DNS_ONLY_CHECK_MS,
-  NEIGHBOR_UPDATE_MS,
   WITHDRAW_CHECK_MS,
-} from '../../limits.ts';
+} from './limits.ts';
 import { clusterLevel, commandLevel } from '../../state-machine/index.ts';
 import { activeSteering } from '../configuration/state/index.ts';
 import { kernelListenerErrors, newProblems } from './agent-problems.ts';

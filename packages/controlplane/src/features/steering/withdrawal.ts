@@ -5,12 +5,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Logger } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../../host/cluster-host.ts';
-import { STEERING_CHECK_MS } from '../../limits.ts';
 import type { NodeTasks } from '../../node/node-tasks.ts';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import { bgpPropagationMs, dnsPropagationMs, steeringOf } from '../configuration/state/index.ts';
 import { nodesInDns } from './dns/zones.ts';
-import { WITHDRAW_MAX_MS, WITHDRAW_WAIT_MAX_MS } from './limits.ts';
+import { STEERING_CHECK_MS, WITHDRAW_MAX_MS, WITHDRAW_WAIT_MAX_MS } from './limits.ts';
 import type { Steering } from './steering.ts';
 
 interface Parts {

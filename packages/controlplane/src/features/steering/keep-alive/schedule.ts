@@ -1,8 +1,7 @@
 /** Decides which renewals also go through the log, and for how long. Pure, so that the simulation can use it. */
 import { LEVEL_OF } from '@flotilla/shared';
 import { LEASE_DEFAULT_MS } from '@flotilla/shared/schema';
-import { RENEW_EVERY_MS } from '../../../limits.ts';
-import { STORE_ABSENT_MAX_MS } from '../limits.ts';
+import { RENEW_EVERY_MS, STORE_ABSENT_MAX_MS } from '../limits.ts';
 import { clusterLevel, type ReadonlyState } from '../../../state-machine/index.ts';
 import { steeringOf } from '../../configuration/state/index.ts';
 

@@ -8,13 +8,13 @@ import { createServer, type Socket } from 'node:net';
 import { parentPort, workerData } from 'node:worker_threads';
 import type { HostPort, ToSteering } from '@flotilla/shared';
 import { NICENESS, setThreadNiceness } from '@flotilla/shared/thread-priority';
-import { RENEW_EVERY_MS } from '../../../limits.ts';
 import {
   ANYCAST_BLOCKED_MAX_MS,
   ANYCAST_LIFE_MS,
   CONTROL_BLOCKED_MAX_MS,
   KEEP_ALIVE_LATE_RATIO,
   RENEWAL_READERS_MAX_COUNT,
+  RENEW_EVERY_MS,
   STALL_CHECK_MS,
 } from '../limits.ts';
 import { Datagrams, type Peer } from './datagrams.ts';

@@ -1,8 +1,8 @@
 /** Derives the input of the keep-alive protocol from the replicated state, and chooses the voters. */
-import { RENEW_EVERY_MS } from '../../../limits.ts';
 import {
   LEASE_UNLOGGED_MAX_MS,
   RENEWALS_PER_LEASE_COUNT,
+  RENEW_EVERY_MS,
   STORE_ABSENT_MAX_MS,
   STORE_VOTERS_MAX_COUNT,
 } from '../limits.ts';

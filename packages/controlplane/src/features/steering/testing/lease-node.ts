@@ -2,8 +2,7 @@
  * One run of a node in a `LeaseWorld`. It drives the real holder, voter and state machine as the threads of a node
  * would.
  */
-import { RENEW_EVERY_MS } from '../../../limits.ts';
-import { RENEWALS_MAX } from '../limits.ts';
+import { RENEWALS_MAX, RENEW_EVERY_MS } from '../limits.ts';
 import { ClusterStateMachine } from '../../../state-machine/index.ts';
 import { TEST_PINS_MAX_COUNT, type TestCommand } from '../../../state-machine/testing/log.ts';
 import { Holder } from '../keep-alive/holder.ts';

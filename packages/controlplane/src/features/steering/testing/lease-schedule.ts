@@ -1,8 +1,8 @@
 /** One random schedule of faults in a `LeaseWorld`, followed by the checks of liveness. */
 import { addressLifetimeSeconds } from '@flotilla/shared';
 import { LEASE_MIN_MS } from '@flotilla/shared/schema';
-import { FEATURE_LEVEL, RENEW_EVERY_MS } from '../../../limits.ts';
-import { STORE_ABSENT_MAX_MS } from '../limits.ts';
+import { FEATURE_LEVEL } from '../../../limits.ts';
+import { RENEW_EVERY_MS, STORE_ABSENT_MAX_MS } from '../limits.ts';
 import { withSlackMs } from '../../locks/state/leases.ts';
 import { LeaseNode } from './lease-node.ts';
 import { ADDRESS, SeededRandom, LeaseWorld } from './lease-world.ts';

@@ -3,7 +3,7 @@
  * network. The log commits whenever the test lets it, which is more than Raft would allow. Every step checks that no node relies on
  * a lease that has ended. The faults are chosen by lease-schedule.ts.
  */
-import { RENEW_EVERY_MS } from '../../../limits.ts';
+import { RENEW_EVERY_MS } from '../limits.ts';
 import type { ReadonlyState } from '../../../state-machine/index.ts';
 import { type TestCommand, TestLog } from '../../../state-machine/testing/log.ts';
 import { leaseEndMs } from '../../locks/state/leases.ts';
