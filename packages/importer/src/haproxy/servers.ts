@@ -42,7 +42,7 @@ const REMARKS: readonly (readonly [RegExp, 'different' | 'unsupported' | 'close'
   [/^(ciphers|ciphersuites|curves|(client-)?sigalgs|ssl-max-ver|force-.*|no-tlsv13)$/, 'different', CIPHERS],
   [/^(fastinter|downinter)$/, 'different', 'Health checks always use the same interval.'],
   [/^check-(alpn|proto)$/, 'different', 'Checks use the HTTP version of `upstream.protocol`.'],
-  [/^init-state$/, 'different', 'A new backend gets traffic until its checks have failed.'],
+  [/^init-state$/, 'different', 'All backends of a new pool get traffic until their first check.'],
   [/^maxqueue$/, 'different', 'A request with a session waits for its server until `queueTimeoutMs`.'],
   [/^(max-reuse|pool-(max-conn|purge-delay))$/, 'different', 'Only `upstream.keepAliveMs` limits idle connections.'],
   [/^tcp-ut$/, 'different', 'Only the idle timeouts end a connection whose data is not acknowledged.'],

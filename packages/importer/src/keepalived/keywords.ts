@@ -76,7 +76,7 @@ const RULES: readonly Rule[] = [
   ],
   [words('disable_local_igmp'), 'different', 'Nodes do not set net.ipv4.igmp_link_local_mcast_reports. Use sysctl.'],
   [words('enable_dbus'), 'different', 'There is no D-Bus interface. Use the API.'],
-  [words('alpha'), 'different', 'A new backend gets traffic until its first checks have failed.'],
+  [words('alpha'), 'different', 'All backends of a new pool get traffic until their first check.'],
   [
     words(`virtual_router_id authentication auth_hmac unicast_\\w+ mcast_\\w+ \\w*garp\\w* version accept debug
       native_ipv6 track_src_ip check_unicast_src \\w+_prio_\\w*advert skip_check_adv_addr
