@@ -9,7 +9,7 @@ import { startStoppedNodes } from '../../harness/stopped-nodes.ts';
 import { Traffic } from '../../harness/traffic.ts';
 import { freshCluster } from './cluster.ts';
 
-/** Only detects a hang, even on a busy machine. docs/performance.md has measurements for the 5 s target. */
+/** Only detects a hang, even on a busy machine. bench/failover.ts measures how long a start takes. */
 const RESTART_TIMEOUT_MS = 30_000;
 const TRAFFIC_PAUSE_MS = rounds(200, 25);
 
