@@ -152,3 +152,13 @@ export const LOG_READ_BATCH_COUNT = 256;
 
 /** Sampling interval of the traffic charts. */
 export const SERIES_STEP_MS = 5_000;
+
+/** The leader considers a member dead after this long without a heartbeat. */
+export const LIVENESS_TIMEOUT_MS = 3_000;
+/**
+ * Maximum number of entries that a learner may lag behind when it is promoted. Allows for entries that arrive
+ * meanwhile.
+ */
+export const PROMOTION_LAG_MAX = 512;
+/** A learner is not promoted if it has not responded for this long. */
+export const PROMOTION_IDLE_MAX_MS = 1_000;

@@ -1,8 +1,6 @@
 /** The limits and timeouts of liveness, healing and membership changes. */
 import { PROPOSAL_TIMEOUT_MS } from '../../limits.ts';
 
-/** The leader considers a member dead after this long without a heartbeat. */
-export const LIVENESS_TIMEOUT_MS = 3_000;
 /** The shorter liveness timeout that applies if the connection to the member is also down. */
 export const LIVENESS_UNLINKED_MS = 1_000;
 
@@ -16,14 +14,6 @@ export const HEALING_CHECK_MS = 250;
 /** Interval and maximum number of attempts with which a fenced node sends a summary of its state for comparison. */
 export const INSPECTION_SENT_MS = 1_000;
 export const INSPECTIONS_SENT_COUNT = 5;
-
-/**
- * Maximum number of entries that a learner may lag behind when it is promoted. Allows for entries that arrive
- * meanwhile.
- */
-export const PROMOTION_LAG_MAX = 512;
-/** A learner is not promoted if it has not responded for this long. */
-export const PROMOTION_IDLE_MAX_MS = 1_000;
 
 /**
  * How often a node that cannot reach its cluster searches for it, when it first logs this, and how often it logs it

@@ -1,6 +1,7 @@
 /** Tests when the leader considers a member alive, including after a leader change. */
 import { expect, it } from 'vitest';
-import { LIVENESS_TIMEOUT_MS, LIVENESS_UNLINKED_MS } from './limits.ts';
+import { LIVENESS_TIMEOUT_MS } from '../../limits.ts';
+import { LIVENESS_UNLINKED_MS } from './limits.ts';
 import { countsAsAlive } from './liveness.ts';
 
 it('declares an unresponsive member dead after a timeout, which is shorter if it is disconnected', () => {

@@ -3,7 +3,8 @@
  * members dead when they time out, and alive again only after they have responded. Otherwise every leader change would
  * briefly revive dead members, which is long enough to remove a member that the quorum needs.
  */
-import { LIVENESS_TIMEOUT_MS, LIVENESS_UNLINKED_MS } from './limits.ts';
+import { LIVENESS_TIMEOUT_MS } from '../../limits.ts';
+import { LIVENESS_UNLINKED_MS } from './limits.ts';
 
 export interface LivenessFacts {
   /** Whether the member runs according to its committed condition. */

@@ -5,7 +5,7 @@
 import type { RaftStatus } from '@flotilla/raft';
 import { isWitness, LEVEL_OF } from '@flotilla/shared';
 import { type MemberFacts, spareObstacle } from '@flotilla/shared/spare';
-import { LIVENESS_TIMEOUT_MS, PROMOTION_IDLE_MAX_MS, PROMOTION_LAG_MAX } from '../limits.ts';
+import { LIVENESS_TIMEOUT_MS, PROMOTION_IDLE_MAX_MS, PROMOTION_LAG_MAX } from '../../../limits.ts';
 import { clusterLevel, defaultVoterCount } from '../../../state/feature-level.ts';
 import { FULL_MESH_MAX_COUNT } from '../../../state/full-mesh.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
