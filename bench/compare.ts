@@ -282,6 +282,6 @@ if (values.install) {
   if (values.write)
     writeFileSync(
       DOCUMENT,
-      readFileSync(DOCUMENT, 'utf8').replace(MARKED, () => `\n${table}\n`),
+      readFileSync(DOCUMENT, 'utf8').replace(MARKED, () => `\n\n${table}\n\n`),
     );
 }
