@@ -42,8 +42,10 @@ export const HISTORY_MAX_COUNT = 1_000;
 /** How long a read waits for a quorum before it falls back to local state. */
 export const QUORUM_WAIT_MS = 2_000;
 
-/** How long a command waits for the first health checks of a changed pool. */
+/** How long a command waits for a changed pool to pass a health check, even if its first checks have failed. */
 export const FIRST_CHECKS_MS = 3_000;
+/** The longest wait for health checks that have neither passed nor failed, whatever their timeout. */
+export const FIRST_VERDICT_MAX_MS = 60_000;
 export const FIRST_CHECKS_POLL_MS = 100;
 
 /** How long a command waits for an ordered certificate. */

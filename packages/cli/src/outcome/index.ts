@@ -2,9 +2,9 @@
 import { type BackendHealth, type ConfigDiff, errorText, EXIT, oneLine, type PoolConfig } from '@flotilla/shared';
 import { type ApiClient, LOCAL_READ } from '../client/index.ts';
 import { FLOTILLA } from '../invocation.ts';
-import { FIRST_CHECKS_MS, FIRST_CHECKS_POLL_MS } from '../limits.ts';
+import { FIRST_CHECKS_MS, FIRST_CHECKS_POLL_MS, FIRST_VERDICT_MAX_MS } from '../limits.ts';
 import { colors, describePoolsDown, isInService, remark } from '../output/index.ts';
-import { Deadline, poll } from '../wait.ts';
+import { poll } from '../wait.ts';
 import { routedPools, switchedPools } from './switched-pools.ts';
 
 export interface Change {
@@ -74,15 +74,18 @@ The change stays in effect. Repair the pool, or run: ${undo}`);
 async function awaitPools(client: ApiClient, { diff, concerns, waitMs }: Change): Promise<PoolHealth[]> {
   const changed = new Set(diff?.changes.map(({ path }) => /^pools\.([^.]+)/.exec(path)?.[1]));
   const isAwaited = ({ pool }: PoolHealth): boolean => waitMs !== undefined || changed.has(pool.name);
-  const deadline = new Deadline(waitMs ?? FIRST_CHECKS_MS);
+  const startedMs = performance.now();
   const { items } = await client.get('GET /v1/pools', { query: LOCAL_READ });
   const pools = items.filter(({ name }) => concerns?.(name) ?? true);
   const read = async (): Promise<PoolHealth[]> => {
     const health = Map.groupBy((await client.get('GET /v1/health', { query: LOCAL_READ })).items, ({ pool }) => pool);
     return pools.map((pool) => ({ pool, backends: health.get(pool.name) ?? [] }));
   };
-  const until = (all: readonly PoolHealth[]): boolean => !all.some((item) => isAwaited(item) && awaitsPass(item));
-  const all = await poll(read, { until, everyMs: FIRST_CHECKS_POLL_MS, deadline });
+  const isPending = (item: PoolHealth): boolean =>
+    isAwaited(item) &&
+    awaitsPass(item) &&
+    performance.now() - startedMs < Math.max(waitMs ?? FIRST_CHECKS_MS, verdictWithinMs(item));
+  const all = await poll(read, { until: (current) => !current.some(isPending), everyMs: FIRST_CHECKS_POLL_MS });
   return all.filter((item) => !hasVerdict(item, 'up') && (isAwaited(item) || !hasVerdict(item, 'unknown')));
 }
 
@@ -95,6 +98,16 @@ function awaitsPass({ pool, backends }: PoolHealth): boolean {
   const hasPassed = ({ verdict, observers }: BackendHealth): boolean =>
     verdict === 'up' && (pool.health.protocol === 'none' || observers.some(({ ok }) => ok));
   return backends.some(isInService) && !backends.filter(isInService).some(hasPassed);
+}
+
+/**
+ * Returns how long the checks of a pool without a pass may need to take it down, or 0 if they have done so. A backend that
+ * hangs has to time out `unhealthyAfter` times, and failed checks are repeated after about a fifth of the interval.
+ */
+function verdictWithinMs(item: PoolHealth): number {
+  if (!hasVerdict(item, 'unknown') && !hasVerdict(item, 'up')) return 0;
+  const { unhealthyAfter, timeoutMs, intervalMs } = item.pool.health;
+  return Math.min(FIRST_CHECKS_MS + unhealthyAfter * (timeoutMs + intervalMs / 4), FIRST_VERDICT_MAX_MS);
 }
 
 /** With `failOpen`, a server that merely lacks the page of the check still serves its clients. */
