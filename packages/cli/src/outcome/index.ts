@@ -102,7 +102,7 @@ function awaitsPass({ pool, backends }: PoolHealth): boolean {
 
 /**
  * Returns how long the checks of a pool without a pass may need to take it down, or 0 if they have done so. A backend that
- * hangs has to time out `unhealthyAfter` times, and failed checks are repeated after about a fifth of the interval.
+ * hangs may have to time out `unhealthyAfter` times, and failed checks are repeated after about a fifth of the interval.
  */
 function verdictWithinMs(item: PoolHealth): number {
   if (!hasVerdict(item, 'unknown') && !hasVerdict(item, 'up')) return 0;

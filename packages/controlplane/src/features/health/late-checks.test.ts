@@ -58,10 +58,7 @@ it.each([
   ['pass refused idle', '1 up, 3 down dead'],
   ['pass body body', '1 up, 3 down dead'],
   ['refused served served served', '1 down dead'],
-  ['idle idle served served', '2 down dead late, 4 up busy late'],
-  ['idle pass', '2 up'],
-  ['idle refused', '2 down dead'],
-  ['body', '1 down dead'],
+  ['idle served served', '1 down dead late, 3 up busy late'],
 ])('reports the checks "%s" as "%s"', async (checks, reports) => {
   expect(await reportsOf(checks)).toBe(reports);
 });
@@ -80,26 +77,6 @@ function noteResponse({ thread }: TestNode, pool: string): void {
   values[backend.slot * CONDITION_LENGTH + CONDITION.owner] = ownerOf(pool, backend);
   values[backend.slot * CONDITION_LENGTH + CONDITION.respondedMs] = sharedClockMs(performance.now());
 }
-
-it('keeps the backends of a new pool in service if only their first checks time out', async () => {
-  const cluster = new TestCluster();
-  onTestFinished(() => cluster.close());
-  const nodes = await cluster.start(3);
-  await Promise.all(nodes.map((node) => node.whenReady()));
-  let checksCount = 0;
-  const server = createServer((_request, response) => void (++checksCount <= nodes.length || response.end()));
-  onTestFinished(() => server.close().closeAllConnections());
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  const backends = [{ id: 'b1', address: `127.0.0.1:${(server.address() as AddressInfo).port}` }];
-  const pools = [{ name: 'api', health: { intervalMs: 1_000, timeoutMs: 1_000, unhealthyAfter: 4 }, backends }];
-  expect((await nodes[0]!.request('/v1/config?wait=all', { method: 'PUT', body: { pools } })).status).toBe(200);
-  const firstVerdict = await waitFor('a verdict', async () => {
-    const { verdict } = (await nodes[0]!.request('/v1/health')).body.items[0];
-    return verdict === 'unknown' ? null : verdict;
-  });
-  expect(firstVerdict).toBe('up');
-  expect(checksCount).toBeGreaterThan(nodes.length);
-}, 60_000);
 
 it('keeps a busy backend up on all nodes while it serves one of them, until it hangs', async () => {
   let isStalled = false;

@@ -4,9 +4,6 @@
  * The first result sets the initial opinion, so that a new node or backend needs only one probe. After that, and for a
  * backend whose health the cluster already knows, the pool's thresholds apply. A backend that is starting has not failed,
  * so one pass brings it up.
- *
- * A first check that merely times out is no evidence against a backend, because a short stall can hit all backends of a
- * pool at once. It needs the usual number of failures, unless the backend is known to be down.
  */
 import type { FailureKind } from '@flotilla/shared';
 import type { WeighedResult } from './late-checks.ts';
@@ -32,7 +29,7 @@ export interface OpinionMemory extends RoleMemory {
   streak: number;
   /** Number of consecutive results that agree with the opinion, but have another kind of failure. */
   kindStreak: number;
-  /** True if the last result was a failure that is too weak for a first opinion. */
+  /** True if the last result was a failure of a backend that is known to be up, and there was no opinion yet. */
   isFalling: boolean;
 }
 
@@ -43,7 +40,7 @@ export interface PriorHealth {
 }
 
 interface Outcome {
-  /** False while a backend has failed, but not often enough for a first opinion. */
+  /** False while a backend that is known to be up has failed, but not often enough for a first opinion. */
   readonly isSettled: boolean;
   /** True if the next probe should come early, to confirm a failure (a soft state, in Nagios terms). */
   readonly isSoft: boolean;
@@ -67,8 +64,7 @@ export function updateOpinion(memory: OpinionMemory, result: WeighedResult, code
   const { ok, detail, isLate } = result;
   const before = memory.opinion;
 
-  const isFirstFailure = before === null && !ok;
-  const isFalling = isFirstFailure && (isLate ? !prior.isKnownDown(pool, backend) : prior.isKnownUp(pool, backend));
+  const isFalling = before === null && !ok && prior.isKnownUp(pool, backend);
   // Before the first opinion, a streak consists either of passes or of failures.
   if (before === null && isFalling !== memory.isFalling) memory.streak = 0;
   memory.isFalling = isFalling;

@@ -58,7 +58,7 @@ function startNode(pool: object = {}) {
 }
 
 it('keeps a backend despite its own timeouts while another node reports it as busy, but not without a quorum', () => {
-  const { log, finishProbes, agree, verdicts } = startNode({ health: { unhealthyAfter: 1 } });
+  const { log, finishProbes, agree, verdicts } = startNode();
   agree(true, 'api/b1', 'api/b2');
   log.observe('n1', false, 'api/b1');
   finishProbes({ b1: 'ETIMEDOUT' });
@@ -172,7 +172,7 @@ it.each([
   [false, 'up,down'],
   [true, 'down,up'],
 ])('keeps the verdict of an unreachable backend without a quorum only if no other works: %s', (b2, expected) => {
-  const { finishProbes, agree, verdicts } = startNode({ health: { unhealthyAfter: 1 } });
+  const { finishProbes, agree, verdicts } = startNode();
   agree(true, 'api/b1', 'api/b2');
   finishProbes({ b1: 'ETIMEDOUT', b2 });
   verdicts(false, 0);
