@@ -12,6 +12,11 @@ import { Traffic } from '../harness/traffic.ts';
 
 const SWAPS = rounds(12, 48);
 const ALGORITHMS = ['round-robin', 'least-connections', 'random', 'rendezvous', 'maglev'];
+/**
+ * One failed check takes a backend of a new pool down. The backends run in this process, so with the usual short timeout, a
+ * stall on a busy machine would do that to all of them.
+ */
+const NEW_POOL_HEALTH = { path: '/ready', intervalMs: 10_000, timeoutMs: 10_000 };
 const OTHER_PORT = 8081;
 const LISTENER = { port: OTHER_PORT, protocol: 'http', routes: [{ match: {}, pool: 'api' }] };
 
@@ -33,7 +38,7 @@ it('fails no requests while the configuration is replaced repeatedly', async () 
     body.pools[0].algorithm = ALGORITHMS[swap % ALGORITHMS.length];
     for (const [index, backend] of body.pools[0].backends.entries()) backend.weight = 50 + ((swap + index) % 3) * 50;
     // Every other swap adds a second pool and routes to it. The next one removes it again.
-    const second = { ...body.pools[0], name: 'second', algorithm: 'round-robin' };
+    const second = { ...body.pools[0], name: 'second', algorithm: 'round-robin', health: NEW_POOL_HEALTH };
     body.pools = swap % 2 === 0 ? [body.pools[0], second] : [body.pools[0]];
     body.listeners[0].routes = [{ match: {}, pool: swap % 2 === 0 ? 'second' : 'api' }];
     const headers = { 'if-match': current.headers.get('etag')! };
