@@ -117,8 +117,7 @@ export class Task {
       expect(reached, `the backends of ${node} after:\n${this.log.join('\n')}\n`).toBe(
         listOf(backends.map(({ id }) => id)),
       );
-    await this.clients.settle();
-    for (const { id } of backends) this.clients.leaving.delete(id);
+    await this.#keepSessionsOn(backends);
   }
 
   /** Like `expectServedBy`, but for an effect that no command has reported. */
@@ -129,7 +128,14 @@ export class Task {
       async () => (await this.#probe()).every(([, reached]) => reached === expected),
       POLL,
     );
-    await this.expectServedBy(...backends);
+    // A second probe could differ: on a busy machine, the burst of the first can make nodes avoid a backend as slow.
+    await this.#keepSessionsOn(backends);
+  }
+
+  /** Ends the permission for sticky sessions to leave these backends, once the requests in progress have finished. */
+  async #keepSessionsOn(backends: readonly Application[]): Promise<void> {
+    await this.clients.settle();
+    for (const { id } of backends) this.clients.leaving.delete(id);
   }
 
   async killNode(node: ClusterNode): Promise<void> {
