@@ -4,12 +4,11 @@
  */
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { cpSync, globSync, mkdirSync, mkdtempSync, readFileSync, rmdirSync } from 'node:fs';
+import { globSync, mkdirSync, mkdtempSync, readFileSync, rmdirSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { inject } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
-import { REPOSITORY } from '../../harness/process.ts';
 import { Shell } from '../../manual/shell.ts';
 import { writeCredentials, writeWorkerFiles } from './files.ts';
 import {
@@ -22,13 +21,13 @@ import {
   type Worker,
   WORKERS,
 } from './layout.ts';
+import { MachineLogs } from './logs.ts';
 import { execute, MACHINE_COMMAND, PATH, type RunOptions } from './programs.ts';
 
 /** The name of the machine with the switch, the control plane and the clients. */
 const CONTROL = 'control';
 /** On a worker's disk, containerd has a directory here for each container that runs. */
 const TASKS = 'lib/containerd/io.containerd.runtime.v2.task/k8s.io';
-const LOGS = join(process.env['FLOTILLA_TEST_RESULTS'] ?? join(REPOSITORY, '.test-results'), 'pods');
 
 /** Options of `waitFor` for conditions that run kubectl, which is too expensive to poll often. */
 export const SLOWLY = { timeoutMs: 180_000, everyMs: 500 };
@@ -57,6 +56,7 @@ export class PodCluster {
   /** For files of the test. All machines see it, and it is deleted with the cluster. */
   readonly directory = mkdtempSync(join(tmpdir(), 'flotilla-pods-'));
   readonly #options: ClusterOptions;
+  readonly #logs = new MachineLogs(this.directory);
   readonly #machines = new Map<string, Machine>();
   readonly #clients = new Set<ChildProcessWithoutNullStreams>();
   readonly #env = { PATH, HOME: this.directory, KUBECONFIG: join(this.directory, 'kubeconfig') };
@@ -168,9 +168,7 @@ export class PodCluster {
   async [Symbol.asyncDispose](): Promise<void> {
     for (const client of this.#clients) client.kill('SIGKILL');
     await Promise.all([...this.#machines.keys()].map((machine) => this.#kill(machine)));
-    const logs = join(LOGS, this.directory.slice(-6));
-    for (const path of globSync(['*/*.log', '*/log/pods/*/*/*.log'], { cwd: this.directory }))
-      cpSync(join(this.directory, path), join(logs, path));
+    this.#logs.save();
     for (const { name } of this.#workers) this.#removeCgroups(name);
     // The disks have tens of thousands of files, and Node.js would send each one through its thread pool.
     await execute(['rm', '-rf', this.directory]);
