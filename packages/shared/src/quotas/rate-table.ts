@@ -54,6 +54,9 @@ export class RateTable {
     const shares = this.#shares;
     const cost = shares.cost(nowMs);
     this.#reprice(cell, cost);
+    const knownMs = shares.knownForMs(nowMs);
+    const isUnknown = knownMs < capacity * intervalMs;
+    if (!isUnknown && knownMs < Infinity) this.#chargeSinceStart(cell, capacity, cost, nowMs - knownMs);
     const usedMs = Math.max(0, cells.fullAtMs(cell) - nowMs);
     const tokens = capacity - usedMs / intervalMs;
     // A full bucket admits one request even if that costs more than it holds. The rest becomes a debt.
@@ -69,9 +72,7 @@ export class RateTable {
     }
 
     // Without history, the bucket may have been empty when the node started.
-    const knownMs = shares.knownForMs(nowMs);
     const sinceStart = cells.int(cell, FIELD.sinceStart) + 1;
-    const isUnknown = knownMs < capacity * intervalMs;
     if (isUnknown && sinceStart * cost * intervalMs > knownMs) return refusal(0);
 
     const pending = cells.int(cell, FIELD.pending);
@@ -94,6 +95,18 @@ export class RateTable {
     const resetMs = usedMs + cost * intervalMs;
     cells.raiseFullAtMs(cell, nowMs, cost * intervalMs);
     return { isAdmitted: true, remaining: Math.max(0, Math.floor(tokens / cost - 1 + EPSILON)), resetMs };
+  }
+
+  /**
+   * Sets the bucket to what it would hold if it had been empty when the node started. Until now, a separate count has
+   * enforced that, so the bucket itself is almost full, and a busy client would get a new burst from it.
+   */
+  #chargeSinceStart(cell: number, capacity: number, cost: number, startedMs: number): void {
+    const cells = this.#cells;
+    const count = cells.int(cell, FIELD.sinceStart);
+    if (count === 0) return;
+    cells.raiseFullAtMs(cell, startedMs + (capacity + count * cost) * cells.float(cell, FIELD.intervalMs), 0);
+    cells.setInt(cell, FIELD.sinceStart, 0);
   }
 
   /** If the group has shrunk, pending requests were never covered by the shares of the lost peers, and cost more. */

@@ -148,7 +148,8 @@ describe('rate limits', () => {
     const cluster = new Simulation();
     cluster.isCut = () => true;
     cluster.restart(cluster.node(0));
-    expectNear(admittedRate(cluster, API, [3_000], 500), 333);
+    // The node assumes an empty bucket, which would be full again after 1 s.
+    for (let step = 0; step < 4; step++) expectNear(admittedRate(cluster, API, [3_000], 500), 333);
   });
 
   it('gives the whole limit to the remaining nodes once a dead one is no longer counted', () => {

@@ -7,7 +7,7 @@ import { COPY_WAIT_MS } from './vacancies.ts';
 
 const API: Limit = { requests: 1_000, perMs: 1_000 };
 const LOGINS: Limit = { requests: 5, perMs: 600_000, client: 2 };
-const SEEDS = seeds({ few: 10, many: 100, kept: [1_071_549_630, 1_542_397_563] });
+const SEEDS = seeds({ few: 10, many: 100, kept: [993_302_804, 1_071_549_630, 1_542_397_563] });
 
 /** Floods the nodes, and checks which part of the limit they admit together. */
 function expectPart(cluster: Simulation, nodes: readonly SimulatedNode[], part: number): void {
