@@ -11,7 +11,7 @@ import { createHash, randomBytes, randomUUID } from 'node:crypto';
 import { Agent, request as requestHttp } from 'node:http';
 import type { IncomingMessage } from 'node:http';
 import { Agent as SecureAgent, request as requestHttps } from 'node:https';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { setImmediate, setTimeout as sleep } from 'node:timers/promises';
 import { createSecureContext } from 'node:tls';
 import { IS_RELEASE_RUN } from '@flotilla/shared/testing';
 import { SeededRandom } from './random.ts';
@@ -187,6 +187,8 @@ export class Traffic {
         dueAtMs = performance.now() + phase * (pauseMs - stepMs / 2);
       }
       await sleep(phase * stepMs);
+      // If this process has stalled, a draining node may have closed the idle connection. The Agent must read that first.
+      if (keepAlive) await setImmediate();
       phase = 1;
     }
     agent?.destroy();

@@ -5,7 +5,7 @@
 import { Agent, type IncomingMessage, request, type RequestOptions } from 'node:http';
 import { createInterface } from 'node:readline';
 import { text } from 'node:stream/consumers';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { setImmediate, setTimeout as sleep } from 'node:timers/promises';
 import type { TrafficReport, TrafficTargets } from './traffic.ts';
 
 const TIMEOUT_MS = 20_000;
@@ -40,6 +40,9 @@ async function run(host: string, { method, keepAlive, pauseMs }: (typeof CLIENTS
   for (;;) {
     await send({ host, method, agent });
     await sleep(pauseMs);
+    // After a move or during a drain, a node closes connections that have been idle for a second. If this process has
+    // waited for a CPU meanwhile, it must read that close first, or the Agent would send on a closed connection.
+    await setImmediate();
   }
 }
 
