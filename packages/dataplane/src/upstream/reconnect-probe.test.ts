@@ -22,7 +22,8 @@ test('holds requests while the backend is down and serves them when it returns',
 });
 
 test('sends requests to the other backend for as long as it waits for one', async () => {
-  const [stopped, running] = [await startBackend(), await startBackend()];
+  const [port] = await freePorts(1);
+  const [stopped, running] = [await startBackend(undefined, port), await startBackend()];
   const upstream = { reconnectMs: 600_000, queueTimeoutMs: 600_000 };
   const proxy = await startProxy([stopped.port, running.port], { upstream });
   await stopped.close();
@@ -37,9 +38,7 @@ test('sends requests to the other backend for as long as it waits for one', asyn
 test.each(['http1', 'h2c'] as const)(
   '%s: fails a request after reconnectMs if the backend stays down',
   async (protocol) => {
-    const stopped = await startBackend();
-    const { port } = stopped;
-    await stopped.close();
+    const [port = 0] = await freePorts(1);
     const proxy = await startProxy([port], { upstream: { protocol, reconnectMs: 200, queueTimeoutMs: 20_000 } });
     const startedMs = proxy.timers.nowMs;
     expect(await rawRequest(proxy.port, POST)).toMatch(/^HTTP\/1\.1 502 [^]*upstream-connect-failure/);

@@ -1,5 +1,6 @@
 /** Tests the DynamoDB store with throttling, lost responses, network failures and configuration errors. */
 import { inspect } from 'node:util';
+import { freePorts } from '@flotilla/shared/testing';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import type { Store } from '../port.ts';
 import { StoreError } from '../port.ts';
@@ -164,10 +165,8 @@ describe('DynamoDB error messages', () => {
   });
 
   it('names the endpoint that is unreachable', async () => {
-    const closed = new AwsProxy('');
-    await closed.start();
-    const endpoint = closed.url;
-    await closed.close();
+    const [port] = await freePorts(1);
+    const endpoint = `http://127.0.0.1:${port}`;
     await expect((await open({ endpoint })).get('tail')).rejects.toMatchObject({
       kind: 'unreachable',
       message: expect.stringContaining(endpoint.replace('http://', '')),

@@ -5,7 +5,7 @@ import { createServer as createHttps } from 'node:https';
 import { createServer as createHttp2, type ServerHttp2Stream } from 'node:http2';
 import { type AddressInfo, createServer, type Server } from 'node:net';
 import type { HealthSpec } from '@flotilla/shared';
-import { CERTIFICATE_ONE, forgetNames, resolveName, waitFor } from '@flotilla/shared/testing';
+import { CERTIFICATE_ONE, forgetNames, freePorts, resolveName, waitFor } from '@flotilla/shared/testing';
 import { afterEach, describe, expect, it } from 'vitest';
 import { probe } from './probe.ts';
 import type { Opinion } from './opinion.ts';
@@ -109,9 +109,7 @@ describe('probe', () => {
       ok: false,
       detail: 'no response within 40 ms',
     });
-    const server = createServer();
-    const port = await listen(server);
-    await new Promise((done) => server.close(done));
+    const [port = 0] = await freePorts(1);
     expect(await probeOnce(target(port))).toMatchObject({ ok: false, detail: 'connection refused' });
     expect((await probeOnce(target(port, {}, { host: 'missing.invalid' }))).ok).toBe(false);
   });
