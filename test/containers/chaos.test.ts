@@ -5,6 +5,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { rounds, TEST_SEED, waitFor } from '@flotilla/shared/testing';
 import { BACKENDS, NODES, waitForEqualDigests } from '../chaos/compose/cluster.ts';
+import { freeze } from '../chaos/compose/freezer.ts';
 import { runCombined } from '../chaos/schedule.ts';
 import { Compose, composeCommand, NETWORK, PROJECT } from '../harness/compose.ts';
 import type { ComposeDocument } from '../harness/compose.ts';
@@ -147,7 +148,7 @@ describe.skipIf(command === null)('a cluster of containers', () => {
   async function expectLostWritesToFail(): Promise<void> {
     const run = chaos(...repeated('kill-backend'));
     await run.printed('kill backend');
-    await run.docker('pause');
+    await freeze(() => run.docker('pause'));
     const each = (words: string[], ...args: string[]): Promise<unknown> =>
       Promise.all(NODES.map((id) => cluster.docker(words, id, ...args)));
     await each(['kill', '--signal', 'SIGSTOP']);
@@ -186,7 +187,7 @@ describe.skipIf(command === null)('a cluster of containers', () => {
   async function expectCrashToFail(): Promise<void> {
     const run = chaos('pause-follower');
     await run.printed(' leads');
-    await run.docker('pause');
+    await freeze(() => run.docker('pause'));
     await cluster.docker(['restart', '-t', '0'], /follower (n\d)/.exec(run.output())![1]!);
     await run.docker('unpause');
     expect(await run.result).toMatch(/FAILED: n\d crashed.*\nexit 1$/);

@@ -3,6 +3,7 @@ import { request } from 'node:http';
 import type { IncomingMessage } from 'node:http';
 import { hostname } from 'node:os';
 import { text } from 'node:stream/consumers';
+import { freeze } from './freezer.ts';
 
 const SOCKET = '/var/run/docker.sock';
 const ENGINE_TIMEOUT_MS = 60_000;
@@ -66,8 +67,12 @@ export class Container {
 
   async inject(action: 'kill' | 'pause' | 'disconnect'): Promise<void> {
     const { Id, NetworkSettings } = this.#found;
-    if (action === 'kill') this.#startedAt = null;
-    if (action !== 'disconnect') return void (await engine('POST', `/containers/${Id}/${action}`));
+    if (action === 'pause') return freeze(() => engine('POST', `/containers/${Id}/pause`));
+    if (action === 'kill') {
+      this.#startedAt = null;
+      await engine('POST', `/containers/${Id}/kill`);
+      return;
+    }
     for (const network of Object.keys(NetworkSettings.Networks))
       await engine('POST', `/networks/${network}/disconnect`, { Container: Id });
   }
