@@ -11,6 +11,7 @@ import { flotilla } from '../harness/process.ts';
 
 /** Responds to `/ready`, and never to `/hang`. */
 const server = createServer((request, response) => void (request.url === '/hang' || response.end()));
+const SLOW_CHECK = { timeoutMs: 90_000, intervalMs: 3_600_000 };
 let cluster: Cluster;
 beforeAll(async () => {
   await once(server.listen(0, '127.0.0.1'), 'listening');
@@ -40,9 +41,19 @@ async function apply(document: object) {
 it.for([
   ['a new pool', 'new', {}],
   ['a new pool with a long timeout', 'new', { timeoutMs: 4_000, unhealthyAfter: 1 }],
+  ['a new pool whose timeout exceeds the wait', 'new', SLOW_CHECK],
   ['a changed check', 'old', {}],
 ] as const)('exits with 1 after a change to %s that hangs', async ([, pool, health]) => {
   expect((await apply(configuration('old'))).code).toBe(0);
   const { code, stderr } = await apply(configuration(pool, { ...health, path: '/hang' }));
   expect([code, stderr]).toEqual([1, expect.stringContaining(`without a working backend in pool ${pool}`)]);
+});
+
+it.for([
+  ['a new pool', 'new', {}],
+  ['a changed check', 'old', { path: '/other' }],
+] as const)('exits with 0 after a change to %s that works, however slow its checks are', async ([, pool, health]) => {
+  expect((await apply(configuration('old'))).code).toBe(0);
+  const { code, stderr } = await apply(configuration(pool, { ...health, ...SLOW_CHECK }));
+  expect([code, stderr]).toEqual([0, expect.not.stringContaining('warning')]);
 });

@@ -25,6 +25,12 @@ interface PoolHealth {
   readonly backends: readonly BackendHealth[];
 }
 
+interface UnusablePools {
+  readonly down: readonly PoolHealth[];
+  /** The pools that have not passed a check, and whose verdict takes longer than a command waits. */
+  readonly undecided: readonly PoolHealth[];
+}
+
 /**
  * Prints and returns a problem for each pool without a usable backend. Sets the exit code only if the revision has
  * switched an existing route to it: a new site may precede its servers, and an operator may take all backends out.
@@ -36,8 +42,10 @@ export async function reportOutcome(client: ApiClient, change: Change): Promise<
     remark(colors.yellow(oneLine(`warning: ${problem}`)));
   };
   try {
-    const down = await awaitPools(client, change);
-    if (down.length === 0) return problems;
+    const { down, undecided } = await awaitPools(client, change);
+    if (down.length === 0 && undecided.length === 0) return problems;
+    for (const { pool } of undecided)
+      warn(`no backend of pool ${pool.name} has passed a health check within ${FIRST_VERDICT_MAX_MS / 1_000} s`);
     const describe = async (items: readonly PoolHealth[]): Promise<void> => {
       const byName = new Map(items.map(({ pool, backends }) => [pool.name, backends]));
       for (const problem of await describePoolsDown(client, byName)) warn(problem);
@@ -49,7 +57,8 @@ export async function reportOutcome(client: ApiClient, change: Change): Promise<
     const { config, previousRevision, at = 0 } = await read(change.revision);
     const routed = routedPools(config);
     await describe(down.filter(({ pool, backends }) => backends.length === 0 && routed.has(pool.name)));
-    const failing = down.filter(failsRequests).map(({ pool }) => pool.name);
+    const decided = down.filter((item) => !hasVerdict(item, 'unknown'));
+    const failing = [...decided, ...undecided].filter((item) => !servesAnyway(item)).map(({ pool }) => pool.name);
     if (failing.length === 0 || !previousRevision) return problems;
     const wasDown = ({ backends }: PoolHealth): boolean =>
       backends.filter(isInService).every(({ since }) => since < at);
@@ -70,8 +79,7 @@ The change stays in effect. Repair the pool, or run: ${undo}`);
   return problems;
 }
 
-/** Returns the pools that have no usable backend. */
-async function awaitPools(client: ApiClient, { diff, concerns, waitMs }: Change): Promise<PoolHealth[]> {
+async function awaitPools(client: ApiClient, { diff, concerns, waitMs }: Change): Promise<UnusablePools> {
   const changed = new Set(diff?.changes.map(({ path }) => /^pools\.([^.]+)/.exec(path)?.[1]));
   const isAwaited = ({ pool }: PoolHealth): boolean => waitMs !== undefined || changed.has(pool.name);
   const startedMs = performance.now();
@@ -84,9 +92,14 @@ async function awaitPools(client: ApiClient, { diff, concerns, waitMs }: Change)
   const isPending = (item: PoolHealth): boolean =>
     isAwaited(item) &&
     awaitsPass(item) &&
-    performance.now() - startedMs < Math.max(waitMs ?? FIRST_CHECKS_MS, verdictWithinMs(item));
+    performance.now() - startedMs <
+      Math.max(waitMs ?? FIRST_CHECKS_MS, Math.min(verdictWithinMs(item), FIRST_VERDICT_MAX_MS));
   const all = await poll(read, { until: (current) => !current.some(isPending), everyMs: FIRST_CHECKS_POLL_MS });
-  return all.filter((item) => !hasVerdict(item, 'up') && (isAwaited(item) || !hasVerdict(item, 'unknown')));
+  const isUndecided = (item: PoolHealth): boolean =>
+    isAwaited(item) && awaitsPass(item) && verdictWithinMs(item) > FIRST_VERDICT_MAX_MS;
+  const isDown = (item: PoolHealth): boolean =>
+    !isUndecided(item) && !hasVerdict(item, 'up') && (isAwaited(item) || !hasVerdict(item, 'unknown'));
+  return { down: all.filter(isDown), undecided: all.filter(isUndecided) };
 }
 
 const hasVerdict = ({ backends }: PoolHealth, verdict: BackendHealth['verdict']): boolean =>
@@ -107,12 +120,11 @@ function awaitsPass({ pool, backends }: PoolHealth): boolean {
 function verdictWithinMs(item: PoolHealth): number {
   if (!hasVerdict(item, 'unknown') && !hasVerdict(item, 'up')) return 0;
   const { unhealthyAfter, timeoutMs, intervalMs } = item.pool.health;
-  return Math.min(FIRST_CHECKS_MS + unhealthyAfter * (timeoutMs + intervalMs / 4), FIRST_VERDICT_MAX_MS);
+  return FIRST_CHECKS_MS + unhealthyAfter * (timeoutMs + intervalMs / 4);
 }
 
 /** With `failOpen`, a server that merely lacks the page of the check still serves its clients. */
-function failsRequests(item: PoolHealth): boolean {
+function servesAnyway(item: PoolHealth): boolean {
   const results = item.backends.filter(isInService).flatMap(({ observers }) => observers);
-  if (item.pool.failOpen && results.some(({ detail }) => /^status [234]/.test(detail))) return false;
-  return !hasVerdict(item, 'unknown');
+  return item.pool.failOpen && results.some(({ detail }) => /^status [234]/.test(detail));
 }
