@@ -187,7 +187,7 @@ export class Traffic {
         dueAtMs = performance.now() + phase * (pauseMs - stepMs / 2);
       }
       await sleep(phase * stepMs);
-      // If this process has stalled, a draining node may have closed the idle connection. The Agent must read that first.
+      // A draining node closes idle connections. After a stall, the client must see that close before it sends again.
       if (keepAlive) await setImmediate();
       phase = 1;
     }

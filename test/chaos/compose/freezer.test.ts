@@ -1,4 +1,4 @@
-/** A real freezer fails only by chance, so these tests replay the errors of Docker. */
+/** Docker fails to pause a container only by chance, so these tests replay its error messages. */
 import { expect, it, vi } from 'vitest';
 import { freeze } from './freezer.ts';
 

@@ -148,7 +148,7 @@ describe('rate limits', () => {
     const cluster = new Simulation();
     cluster.isCut = () => true;
     cluster.restart(cluster.node(0));
-    // The node assumes an empty bucket, which would be full again after 1 s.
+    // A restarted node assumes an empty bucket. The test runs past the 1 s in which that would have refilled.
     for (let step = 0; step < 4; step++) expectNear(admittedRate(cluster, API, [3_000], 500), 333);
   });
 
