@@ -5,13 +5,14 @@
 import fc from 'fast-check';
 import type { Entry } from '@flotilla/raft';
 import { FEATURE_LEVEL, RELEASED_LEVELS } from '@flotilla/shared';
-import { rounds } from '@flotilla/shared/testing';
+import { CERTIFICATE_ONE, rounds } from '@flotilla/shared/testing';
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
 import * as present from '../state.ts';
-import { step, SETUP_COMMANDS } from './testing/arbitrary.ts';
+import { guardCommand, step, SETUP_COMMANDS } from './testing/arbitrary.ts';
 import { commandsAt } from './testing/from-schemas.ts';
 import { TEST_PINS_MAX_COUNT, type TestCommand } from './testing/log.ts';
 import { NEXT_VERSION, withLater } from './testing/next-version.ts';
+import { AppLog } from '../testing/index.ts';
 import { hasCommit, type Version, Versions } from '../testing/versions.ts';
 
 const HAS_HISTORY = RELEASED_LEVELS.every(({ commit }) => hasCommit(commit));
@@ -83,6 +84,43 @@ it.each(LEVELS)('computes the same digests and results at level %i as its releas
     { numRuns: 40 },
   );
   expect(accepted).toBeGreaterThan(200);
+});
+
+it.each(LEVELS.filter((level) => level >= 6))(
+  'guards and undoes changes at level %i as its release and the next version do',
+  (level) => {
+    const together = [...releaseOf(level), present, next];
+    let guardsCount = 0;
+    fc.assert(
+      fc.property(fc.array(guardCommand, { minLength: 8, maxLength: 12 }), (list) => {
+        const [machine] = play(level, together, present, [...SETUP_COMMANDS, ...list]).machines;
+        guardsCount += machine?.state.guards.size ?? 0;
+      }),
+      { numRuns: rounds(60, 1_000) },
+    );
+    expect(guardsCount).toBeGreaterThan(20);
+  },
+);
+
+it('changes apps on shared listeners, and undoes that, as the next version does', () => {
+  const log = new AppLog();
+  const guard = { watchMs: 60_000 };
+  const appOf = (app: string) => ({ app, hosts: [`${app}.test`], backends: ['10.0.0.1:80'], certificate: 'shared' });
+  const undo = ({ revision }: { readonly revision: number }) => log.must({ type: 'guard.abort', revision });
+  log.must({ type: 'resource.put', kind: 'certificate', name: 'shared', value: CERTIFICATE_ONE });
+  const first = log.apply(appOf('shop'), { guard });
+  log.apply(appOf('blog'));
+  undo(first);
+  log.apply({ ...appOf('blog'), backends: ['10.0.0.2:80'] });
+  log.rollBack('blog');
+  undo(log.delete('blog', { guard }));
+  expect(log.names).toEqual(['blog']);
+
+  const replay = ({ ClusterStateMachine }: Version) => {
+    const machine = new ClusterStateMachine({ pinsMaxCount: TEST_PINS_MAX_COUNT });
+    return log.entries.map((entry) => ({ results: machine.apply([entry]), digest: machine.digest() }));
+  };
+  expect(replay(next)).toEqual(replay(present));
 });
 
 it.each(RELEASED_LEVELS.filter(({ level }) => level >= 5))(

@@ -293,6 +293,15 @@ export const step: fc.Arbitrary<{ readonly command: TestCommand; readonly waitMs
   waitMs: fc.constantFrom(0, 0, 10, 1_000, 20_000),
 });
 
+/** Overlapping guarded changes and their decisions, which are too rare among all commands to meet each other. */
+export const guardCommand = fc.oneof(
+  fc.record({ type: fc.constant('config.replace'), document, guard }),
+  fc
+    .record({ type: fc.constant('resource.put'), kind: fc.constant('listener'), value: listenerValue, guard })
+    .map((command) => ({ ...command, name: command.value.name })),
+  fc.record({ type: fc.constantFrom('guard.confirm', 'guard.abort'), revision: guarded }),
+) as fc.Arbitrary<TestCommand>;
+
 /** Setup commands that create most of the resources that the generated commands refer to. */
 export const SETUP_COMMANDS: readonly TestCommand[] = [
   {

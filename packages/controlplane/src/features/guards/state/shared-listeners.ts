@@ -24,7 +24,8 @@ function emptied(state: ReadonlyState, listener: Listener): Listener | null {
   if (!servesHttp(listener)) return null;
   const empty = { ...listener, tls: tls && { ...tls, certificates: [] }, routes: [] };
   const plain = KINDS.listeners.validate({ name, port, protocol, tls: tls && {} }, clusterLevel(state), state);
-  return plain.ok && isSame(plain.value, empty) ? empty : null;
+  // Validation also fills in the fields of later feature levels. Only the stored form is the same in every version.
+  return plain.ok && isSame(KINDS.listeners.row(plain.value), KINDS.listeners.row(empty)) ? empty : null;
 }
 
 const hintFor = (event: string, empty: Listener): Edit => ({
