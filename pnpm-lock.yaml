@@ -622,6 +622,9 @@ importers:
       '@flotilla/kubernetes':
         specifier: workspace:*
         version: link:../packages/kubernetes
+      '@flotilla/native':
+        specifier: workspace:*
+        version: link:../packages/native
       '@flotilla/node':
         specifier: workspace:*
         version: link:../packages/node
