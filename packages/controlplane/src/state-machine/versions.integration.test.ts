@@ -8,7 +8,8 @@ import { FEATURE_LEVEL, RELEASED_LEVELS } from '@flotilla/shared';
 import { CERTIFICATE_ONE, rounds } from '@flotilla/shared/testing';
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
 import * as present from '../state.ts';
-import { guardCommand, step, SETUP_COMMANDS } from './testing/arbitrary.ts';
+import { checkState } from './check-state.ts';
+import { guardCommand, settingsCommand, step, SETUP_COMMANDS } from './testing/arbitrary.ts';
 import { commandsAt } from './testing/from-schemas.ts';
 import { TEST_PINS_MAX_COUNT, type TestCommand } from './testing/log.ts';
 import { NEXT_VERSION, withLater } from './testing/next-version.ts';
@@ -101,6 +102,20 @@ it.each(LEVELS.filter((level) => level >= 6))(
     expect(guardsCount).toBeGreaterThan(20);
   },
 );
+
+it('stores every combination of settings as the next version does, and in a form that a restore accepts', () => {
+  const combinations = new Set<string>();
+  fc.assert(
+    fc.property(fc.array(settingsCommand, { minLength: 2, maxLength: 6 }), (list) => {
+      const [machine] = play(FEATURE_LEVEL, [present, next], present, [...SETUP_COMMANDS, ...list]).machines;
+      if (machine === undefined) throw new Error('nothing was played');
+      expect(checkState(machine.state)).toEqual([]);
+      combinations.add(Object.keys(machine.state.settings.get('settings') ?? {}).join());
+    }),
+    { numRuns: rounds(200, 2_000) },
+  );
+  expect(combinations.size).toBeGreaterThan(5);
+});
 
 it('changes apps on shared listeners, and undoes that, as the next version does', () => {
   const log = new AppLog();

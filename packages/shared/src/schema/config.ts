@@ -134,7 +134,10 @@ export function fillKeptSettings(config: Config, valueOf: (name: KeptSetting) =>
     const value = settings[name] ?? valueOf(name);
     if (value !== undefined) settings[name] = value;
   }
-  return { ...config, settings };
+  // Digests and the check of a backup depend on the fields being in the order of the schema.
+  const order = Object.keys(SettingsSchema.properties);
+  const fields = Object.entries(settings).toSorted(([a], [b]) => order.indexOf(a) - order.indexOf(b));
+  return { ...config, settings: Object.fromEntries(fields) as Config['settings'] };
 }
 
 export const ConfigSchema = closed(

@@ -302,6 +302,24 @@ export const guardCommand = fc.oneof(
   fc.record({ type: fc.constantFrom('guard.confirm', 'guard.abort'), revision: guarded }),
 ) as fc.Arbitrary<TestCommand>;
 
+const settings = fc.record(
+  {
+    voters: fc.constantFrom(3, 5),
+    limitTakeover: fc.boolean(),
+    adaptive: fc.boolean(),
+    notify: fc.constant([]),
+    mutedProblems: fc.constantFrom([], ['code-of-a-later-version']),
+  },
+  { requiredKeys: [] },
+);
+
+/** Sets, omits and restores the optional settings, some of which keep their value if a document omits them. */
+export const settingsCommand = fc.oneof(
+  fc.record({ type: fc.constant('config.replace'), document: fc.record({ settings }), guard }),
+  settings.map((patch) => ({ type: 'resource.patch', kind: 'settings', name: 'settings', patch })),
+  fc.record({ type: fc.constantFrom('config.rollback', 'guard.abort'), revision: guarded }),
+) as fc.Arbitrary<TestCommand>;
+
 /** Setup commands that create most of the resources that the generated commands refer to. */
 export const SETUP_COMMANDS: readonly TestCommand[] = [
   {
