@@ -4,7 +4,7 @@
 import '../get-or-insert.ts';
 
 export * from './certificates/acme.ts';
-export { WEBHOOK_FORMATS, type WebhookConfig, problemSettingErrors } from './webhooks.ts';
+export { WEBHOOK_FORMATS, type WebhookConfig, webhookErrors } from './webhooks.ts';
 export { canonicalIp, isCidr, isHostName, isIpv4, isIpv6, isUnicast, parseAddress } from '../net/index.ts';
 export * from './address-range.ts';
 export * from './language/build.ts';

@@ -27,7 +27,7 @@ import { checkSocketUses } from './pools/relations-sockets.ts';
 import { checkListenerPorts } from './listeners/relations-ports.ts';
 import { checkSites } from './steering/relations-sites.ts';
 import { checkSteering } from './steering/relations.ts';
-import { problemSettingErrors } from './webhooks.ts';
+import { webhookErrors } from './webhooks.ts';
 
 export function checkRelations(
   config: Config,
@@ -59,7 +59,7 @@ export function checkRelations(
 }
 
 function checkWebhooks({ settings }: Config, { secrets, errors }: RelationContext): void {
-  for (const { path, message } of problemSettingErrors(settings, (name) => secrets?.has(name) !== false))
+  for (const { path, message } of webhookErrors(settings.notify ?? [], (name) => secrets?.has(name) !== false))
     errors.add(`settings.${path}`, message);
 }
 

@@ -1,7 +1,6 @@
 /** Schema and validation of the settings that say which problems are reported, and to which webhooks. */
 import Type from 'typebox';
 import type { ErrorDetail } from '../errors.ts';
-import { PROBLEM_CODES } from '../problems.ts';
 import { closed, type CompleteStatic, ID_PATTERN, oneOf } from './language/build.ts';
 
 const WEBHOOKS_MAX_COUNT = 8;
@@ -27,25 +26,8 @@ export const MutedProblemsSchema = Type.Array(Type.String({ maxLength: 512 }), {
   description: 'Problems that count as planned, and so send no message: each is a code, or `CODE:SUBJECT`.',
 });
 
-interface ProblemSettings {
-  readonly notify?: readonly WebhookConfig[];
-  readonly mutedProblems?: readonly string[];
-}
-
-/** Checks the references to secrets and to codes of problems. Paths are relative to the settings. */
-export function problemSettingErrors(settings: ProblemSettings, hasSecret: (name: string) => boolean): ErrorDetail[] {
-  return [...webhookErrors(settings.notify ?? [], hasSecret), ...mutedErrors(settings.mutedProblems ?? [])];
-}
-
-function mutedErrors(muted: readonly string[]): ErrorDetail[] {
-  return muted.flatMap((entry, at) =>
-    PROBLEM_CODES.some((code) => entry === code || entry.startsWith(`${code}:`))
-      ? []
-      : { path: `mutedProblems[${at}]`, message: 'must begin with a code that `flotilla problems` shows' },
-  );
-}
-
-function webhookErrors(webhooks: readonly WebhookConfig[], hasSecret: (name: string) => boolean): ErrorDetail[] {
+/** Checks the references to secrets. Paths are relative to the settings. */
+export function webhookErrors(webhooks: readonly WebhookConfig[], hasSecret: (name: string) => boolean): ErrorDetail[] {
   return webhooks.flatMap(({ urlSecret }, at) => {
     const path = `notify[${at}].urlSecret`;
     if (!new RegExp(ID_PATTERN).test(urlSecret))

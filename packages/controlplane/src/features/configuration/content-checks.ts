@@ -9,6 +9,7 @@ import { bgpPasswords } from './bgp-checks.ts';
 import { controlCharacters } from './control-characters.ts';
 import { invalidExpressions } from './expressions.ts';
 import type { Finding } from './finding.ts';
+import { unknownMutedCodes } from './muted-codes.ts';
 import { strayKeys } from './stray-keys.ts';
 
 /** A document, or a resource or merge patch of the given kind. */
@@ -23,6 +24,7 @@ const CHECKS: readonly { readonly summary: string; readonly find: (value: unknow
   { summary: 'a BGP password cannot be stored', find: bgpPasswords },
   { summary: 'some values contain control characters', find: controlCharacters },
   { summary: 'some regular expressions are invalid', find: invalidExpressions },
+  { summary: 'some muted problems are unknown', find: unknownMutedCodes },
 ];
 
 /** Returns the errors of all checks. A value is reported only once. */

@@ -24,7 +24,7 @@ import {
   validateItem,
   validateRelations,
   validateSettings,
-  problemSettingErrors,
+  webhookErrors,
 } from '@flotilla/shared/schema';
 import { callHooks } from '../../../state/feature.ts';
 import { backendKey, type ReadonlyState } from '../../../state/state.ts';
@@ -251,7 +251,7 @@ function planSettings(state: ReadonlyState, command: ResourceCommand, level: num
   if (command.type === 'resource.delete') return refused('BAD_REQUEST', 'settings cannot be deleted');
   const validated = validateSettings(requestedValue(command, readSettings(state, level), null), level);
   if (!validated.ok) return invalid('settings', validated.errors);
-  const errors = problemSettingErrors(validated.value, (name) => readItem(state, 'secrets', name) !== undefined);
+  const errors = webhookErrors(validated.value.notify ?? [], (name) => readItem(state, 'secrets', name) !== undefined);
   if (errors.length > 0) return invalid('settings', errors);
   const plan = emptyPlan();
   const row = settingsRow(validated.value);
