@@ -90,6 +90,9 @@ export const storedRoute = (route: unknown): StoredRoute =>
 export const storedListener = (listener: unknown): StoredListener =>
   compact(ListenerSchema, valid(validateItem<ListenerConfig>(ListenerSchema, NEWEST_LEVEL, listener)));
 
+const storedAcme = (acme: unknown): AcmeConfig =>
+  compact(AcmeSchema, valid(validateItem<AcmeConfig>(AcmeSchema, NEWEST_LEVEL, acme)));
+
 export const storedPool = (pool: PoolConfig): SitePool => compact(PoolSchema, pool);
 
 function settingsOf({ name: _name, routes: _routes, ...settings }: StoredListener): SiteListener {
@@ -115,10 +118,7 @@ export function expandedSite(resources: Resources, origins = originsOf(resources
   const own = listeners.find(({ name }) => name === ownListener);
   const entries = certificates.map(({ name, acme }) => {
     const isPresented = listeners.some(({ tls }) => tls?.certificates.includes(name));
-    return [
-      name,
-      { ...(acme && { acme: valid(validateItem<AcmeConfig>(AcmeSchema, NEWEST_LEVEL, acme)) }), isPresented },
-    ];
+    return [name, { ...(acme && { acme: storedAcme(acme) }), isPresented }];
   });
   return {
     hosts: hostsOf(origins),
