@@ -6,8 +6,8 @@
  * level is raised, the first run records the previous level in a new file, which must be committed.
  */
 import { existsSync, readFileSync } from 'node:fs';
-import { RELEASED_LEVELS } from '@flotilla/shared';
-import { ConfigSchema, schemaAt } from '@flotilla/shared/schema';
+import { LEVEL_OF, RELEASED_LEVELS } from '@flotilla/shared';
+import { ConfigSchema, ListenerSchema, RouteSchema, schemaAt } from '@flotilla/shared/schema';
 import type { TSchema } from 'typebox';
 import { expect, it } from 'vitest';
 import type { CommandType } from '../state/commands.ts';
@@ -39,4 +39,18 @@ it.each(RELEASED_LEVELS)('keeps the schemas of released level $level unchanged',
   const schemas: [string, TSchema][] = [['config', ConfigSchema], ...commands];
   const lines = schemas.flatMap(([name, schema]) => [...linesOf(name, schemaAt(schema, level))]);
   await expect(`${lines.join('\n')}\n`).toMatchFileSnapshot(`../../testdata/level-${level}.txt`);
+});
+
+// A guard stores these objects as text with all defaults, and must still recognize them after the level has risen.
+it.each([
+  { name: 'a listener', schema: ListenerSchema, level: LEVEL_OF.siteGuards },
+  { name: 'the match of a route', schema: RouteSchema.properties.match, level: LEVEL_OF.guardEdits },
+])('adds only sparse fields to $name after level $level', ({ schema, level }) => {
+  const defaultedFields = (node: TSchema): string[] =>
+    [...linesOf('', node)]
+      .filter((line) => line.includes('"default":'))
+      .map((line) => line.slice(0, line.indexOf(' ')))
+      .filter((path) => !path.includes('[]'));
+  expect(defaultedFields(schema)).not.toEqual([]);
+  expect(defaultedFields(schema)).toEqual(defaultedFields(schemaAt(schema, level)));
 });
