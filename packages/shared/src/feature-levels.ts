@@ -222,7 +222,7 @@ export const FEATURE_LEVELS = [
   {
     level: 9,
     version: '0.7.0',
-    commit: null,
+    commit: '63120d008643b903744e3e8dd48873bc7df49f99',
     features: {
       steadyAddresses: 'Addresses stay away from nodes that have failed recently or have a slow disk.',
       recordHosts: 'A record can name the hosts that clients use.',
@@ -237,6 +237,14 @@ export const FEATURE_LEVELS = [
       failureKinds: 'Failed checks have a kind, and a backend that is only busy keeps its connections.',
       adaptivePools: 'Pools can be adaptive, and a backend that serves requests stays up although its checks time out.',
     },
+    shims: [],
+    fallbacks: [],
+  },
+  {
+    level: 10,
+    version: '0.8.0',
+    commit: null,
+    features: {},
     shims: [],
     fallbacks: [],
   },
