@@ -7,6 +7,7 @@ import { once } from 'node:events';
 import { createServer, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { expect } from 'vitest';
+import { LEVEL_OF } from '@flotilla/shared';
 import { waitFor } from '@flotilla/shared/testing';
 import type { Cluster, ClusterNode } from './cluster.ts';
 import { POLL, send } from './level-5-state.ts';
@@ -16,12 +17,18 @@ import { write } from './level-6-state.ts';
 const CONNECTIONS_MAX_COUNT = 3;
 const QUICK_POLL = { ...POLL, everyMs: 50 };
 const FILE = { saved: { revision: 1, at: 1 }, commit: 'abcdef0', path: 'cluster.yaml' };
+const BRANCH = { id: 'main', committedAt: 1 };
 
 export class Level8State {
   /** The requests that have reached the backend. They stay open until the test ends them. */
   readonly #open: ServerResponse[] = [];
   readonly #backend = createServer((_request, response) => void this.#open.push(response));
+  readonly #file: object;
   #input: { readonly path: string; readonly body: object } | undefined;
+
+  constructor(level: number) {
+    this.#file = level >= LEVEL_OF.inputBranches ? { ...FILE, branch: BRANCH } : FILE;
+  }
 
   close(): void {
     this.#backend.close().closeAllConnections();
@@ -33,11 +40,11 @@ export class Level8State {
     await this.#configure(node);
     const { body: config } = await node.call('GET', '/v1/config');
     const document = { ...config, settings: { ...config.settings, limitTakeover: false } };
-    await write(node, 'POST', 'config/inputs?wait=all', { file: FILE, document });
+    await write(node, 'POST', 'config/inputs?wait=all', { file: this.#file, document });
     const path = `/v1/config/inputs?id=${(await node.call('GET', '/v1/config/inputs')).body.inputs[0].id}`;
     this.#input = { path, body: (await node.call('GET', path)).body };
     expect(this.#input.body).toMatchObject({
-      inputs: [{ file: FILE }],
+      inputs: [{ file: this.#file }],
       config: { settings: { limitTakeover: false } },
     });
     for (const state of ['maintenance', 'enabled']) await write(node, 'PATCH', 'pools/primary/backends/x1', { state });

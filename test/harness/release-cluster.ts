@@ -4,6 +4,7 @@ import { Level5State } from './level-5-state.ts';
 import { Level6State } from './level-6-state.ts';
 import { Level7State } from './level-7-state.ts';
 import { Level8State } from './level-8-state.ts';
+import { Level9State } from './level-9-state.ts';
 import { type Release, releasedCode } from './released-code.ts';
 
 export const TEST_KEY = Buffer.alloc(32, 7).toString('base64');
@@ -15,6 +16,7 @@ export class ReleaseCluster {
   readonly #level6: Level6State | undefined;
   readonly #level7: Level7State | undefined;
   readonly #level8: Level8State | undefined;
+  readonly #level9: Level9State | undefined;
 
   private constructor(release: Release, cluster: Cluster, level5?: Level5State, level6?: Level6State) {
     this.cluster = cluster;
@@ -22,7 +24,8 @@ export class ReleaseCluster {
     this.#level5 = level5;
     this.#level6 = level6;
     this.#level7 = release.level >= 7 ? new Level7State() : undefined;
-    this.#level8 = release.level >= 8 ? new Level8State() : undefined;
+    this.#level8 = release.level >= 8 ? new Level8State(release.level) : undefined;
+    this.#level9 = release.level >= 9 ? new Level9State() : undefined;
   }
 
   /** Starts no node yet. The document of `options` must be a `storedDocument`. */
@@ -45,7 +48,7 @@ export class ReleaseCluster {
 
   /** Adds the data of feature level 5 and later. */
   async populate(): Promise<void> {
-    for (const level of [this.#level5, this.#level7, this.#level8]) await level?.populate(this.cluster);
+    for (const level of [this.#level5, this.#level7, this.#level8, this.#level9]) await level?.populate(this.cluster);
     // This level comes last, because its guards and its rotation must remain unfinished.
     await this.#level6?.populate(this.cluster, await releasedCode(this.#release.commit));
   }
@@ -53,17 +56,18 @@ export class ReleaseCluster {
   /** Expects every node to serve that data, and the nodes to work together. */
   async expectServed(): Promise<void> {
     const { nodes } = this.cluster;
-    for (const level of [this.#level5, this.#level6, this.#level7, this.#level8])
+    for (const level of [this.#level5, this.#level6, this.#level7, this.#level8, this.#level9])
       if (level !== undefined) await Promise.all(nodes.map((node) => level.expectServed(node)));
     await this.#level8?.expectLinked(nodes);
   }
 
   /**
-   * Checks that the upgraded cluster can continue what was started under the release: a conditional write, guarded
-   * changes and a key rotation. Then stops n3 to check that its plug-in is closed.
+   * Checks that the upgraded cluster can continue what was started under the release: a conditional write, an app, a
+   * block, a queued message, guarded changes and a key rotation. Then stops n3 to check that its plug-in is closed.
    */
   async expectFinishable(): Promise<void> {
     await this.#level7?.expectVersionAccepted(this.cluster.node('n1'));
+    await this.#level9?.expectFinishable(this.cluster.node('n1'));
     await this.#level6?.expectFinishable(this.cluster);
     await this.#level5?.expectPluginClosed(this.cluster.node('n3'));
   }

@@ -24,6 +24,7 @@ const POLL = { timeoutMs: 60_000, everyMs: 100 };
 
 /** The fields of each list that describe the running node or its surroundings, not what is stored. */
 const VOLATILE_FIELDS = {
+  apps: 'url up',
   discoveries: 'fault since',
   guards: 'watchLeftMs confirmLeftMs',
   leases: 'renewed',
@@ -42,13 +43,8 @@ const UNRECORDED_TABLES = [
   // These have rows only for a short time.
   ...['absentees', 'acmeInterims', 'acmeOrders', 'restingSlots'],
   // These need several nodes, a virtual address, a restore, learned cookies, or resources from Kubernetes.
-  ...['absentMembers', 'allocations', 'cookiePools', 'listenerFailures', 'machines', 'rejections', 'siteAddresses'],
+  ...['absentMembers', 'allocations', 'cookiePools', 'listenerFailures', 'machines', 'rejections', 'standings'],
   'tokenOffsets',
-  // No release has these yet.
-  ...['appClaims', 'apps'],
-  ...['blockAudit', 'blocks'],
-  'standings',
-  ...['outbox', 'problems', 'webhooks'],
 ];
 
 describe.each(Object.values(RELEASES))('the recording of $version', (release) => {

@@ -13,6 +13,10 @@ const DNS_TYPE_A = 1;
 /** A pointer to the name in the question, type A, class IN, a TTL of an hour, and 127.0.0.1. */
 const DNS_ANSWER = Buffer.from('c00c00010001' + '00000e10' + '00047f000001', 'hex');
 const ZONES = [{ name: 'lb.test', records: [{ name: 'www', nodes: true }] }];
+const SHARED_ZONE = {
+  name: 'sites.test',
+  records: [{ name: 'www', sites: { hosts: ['shop.test'], checkPort: 8081 } }],
+};
 const SITES = {
   secret: 'sites',
   members: [
@@ -32,7 +36,7 @@ export async function addExtraState(node: ClusterNode, level: number, dnsPort: n
   if (level >= 7) await write(node, 'PUT', 'secrets/sites', { value: 'a secret that all sites share' });
   // A node of the tests owns only five ports, so DNS takes that of the UDP listener.
   await write(node, 'PATCH', 'listeners/names', { port: 8083 });
-  const dns = { port: 8084, zones: ZONES };
+  const dns = { port: 8084, zones: level >= 9 ? [...ZONES, SHARED_ZONE] : ZONES };
   const steering = level >= 7 ? { site: 'here', dns: { ...dns, sites: SITES } } : { dns };
   await write(node, 'PUT', 'config', { ...(await node.call('GET', '/v1/config')).body, steering });
   if (level >= 7) await succeed(node, 'PUT', 'sites/there/drain', { reason: 'moving' });
