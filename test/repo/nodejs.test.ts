@@ -19,15 +19,22 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { NODE_VERSION } from '../../scripts/versions.ts';
 import { read, root } from './workspace.ts';
 
-const PINNED = /NODE_VERSION = '(.*)'/.exec(read('scripts/bootstrap.mjs'))?.[1] ?? '';
-const NODE_PACKAGES: string[] = read('scripts/bootstrap.mjs').match(/(?<=': ')node-[\w-]+/g) ?? [];
+const BOOTSTRAP = read('scripts/bootstrap.mjs');
+const NODE_PACKAGES: string[] = BOOTSTRAP.match(/(?<=': ')node-[\w-]+/g) ?? [];
 const NODE_PACKAGE = NODE_PACKAGES.find((name) => name.endsWith(`${process.platform}-${process.arch}`)) ?? '';
 const EXIT_UNAVAILABLE = 69;
 
 const manifest = JSON.parse(read('package.json')) as { files: string[]; packageManager: string };
-const versionOf = (name: string): string => (name === 'pnpm' ? manifest.packageManager.replace('pnpm@', '') : PINNED);
+
+function versionOf(name: string): string {
+  if (name === 'pnpm') return manifest.packageManager.replace('pnpm@', '');
+  return new RegExp(`'${name}': '([\\d.]+)'`).exec(BOOTSTRAP)?.[1] ?? NODE_VERSION;
+}
+
+const PINNED = versionOf(NODE_PACKAGE);
 
 let directory: string;
 let installed: string;
