@@ -42,10 +42,33 @@ const FIRST_START = 'test/containers/first-start.test.ts';
 const SITE_FOLDER = 'test/site/**/*.test.ts';
 const POD_FOLDER = 'test/pods/**/*.test.ts';
 
+/** Tests that would belong to `integration`, but take too long for a plain `.ci/run`. */
+const SLOW_FILES = [
+  // Pacemaker
+  'test/long/pacemaker.test.ts',
+  // External stores
+  'packages/store/src/{dynamodb/faults,etcd/etcd,log/databases}.integration.test.ts',
+  'test/integration/external-store.test.ts',
+  'test/long/database-steering.test.ts',
+  // DNS sites
+  'packages/controlplane/src/features/sites/sites.integration.test.ts',
+  'test/integration/{acme-sites,cli-sites,dashboard/sites}.test.ts',
+  'test/long/sites.test.ts',
+  'test/tasks/site-{changes,failures}.test.ts',
+  // Kubernetes
+  'test/long/{kubernetes,kubernetes-address}.test.ts',
+  // Upgrades from releases before the previous one
+  'test/long/{divergence-upgrade,maintenance}.test.ts',
+];
+/** The same for `exclusive`. */
+const SLOW_EXCLUSIVE_FILE = 'test/exclusive/pacemaker-cluster.test.ts';
+
 /** Tests of the data plane allocate many Buffers, and V8 would collect a worker's whole heap after every few of them. */
 const FEWER_COLLECTIONS = ['--initial-old-space-size=768', '--external-memory-accounted-in-global-limit'];
 
 normalizeEnvironment();
+
+const CHEAP_NODES = { FLOTILLA_TEST_CHEAP_NODES: process.env['FLOTILLA_TEST_CHEAP_NODES'] ?? (IS_RELEASE ? '0' : '1') };
 
 const seed = (process.env['FLOTILLA_TEST_SEED'] ||= String(randomInt(2 ** 31)));
 if (!/^\d{1,10}$/.test(seed))
@@ -107,10 +130,12 @@ export default defineConfig({
           COMPOSE_MANUAL,
           POD_FOLDER,
           SITE_FOLDER,
+          ...SLOW_FILES,
           '**/node_modules/**',
         ],
-        env: { FLOTILLA_TEST_CHEAP_NODES: process.env['FLOTILLA_TEST_CHEAP_NODES'] ?? (IS_RELEASE ? '0' : '1') },
+        env: CHEAP_NODES,
       }),
+      project('slow', PROCESS_GROUP, { include: SLOW_FILES, env: CHEAP_NODES }),
       ...REPEATED_IO.map((io) =>
         project(`io-${io}`, PROCESS_GROUP, {
           include: repeatedFiles().filter((path) => IS_RELEASE || repeatedIoOf(path, seed) === io),
@@ -118,7 +143,12 @@ export default defineConfig({
           env: { FLOTILLA_TEST_IO: io },
         }),
       ),
-      project('exclusive', EXCLUSIVE_GROUP, { include: [EXCLUSIVE_FOLDER], maxWorkers: 1 }),
+      project('exclusive', EXCLUSIVE_GROUP, {
+        include: [EXCLUSIVE_FOLDER],
+        exclude: [SLOW_EXCLUSIVE_FILE],
+        maxWorkers: 1,
+      }),
+      project('slow-alone', EXCLUSIVE_GROUP, { include: [SLOW_EXCLUSIVE_FILE], maxWorkers: 1 }),
       project('containers', CONTAINER_GROUP, {
         include: [CONTAINER_FOLDER, COMPOSE_MANUAL],
         exclude: [FIRST_START],

@@ -38,6 +38,7 @@ const STEPS = [
   { name: 'unit', optIn: true },
   { name: 'site', optIn: true },
   { name: 'integration', group: 'processes', optIn: true, startsNodes: true },
+  { name: 'slow', group: 'processes', optIn: true, startsNodes: true, projects: 'slow*' },
   { name: 'io', group: 'processes', optIn: true, projects: 'io-*' },
   { name: 'exclusive', optIn: true, startsNodes: true },
   { name: 'containers', group: 'docker', optIn: true, needsNetwork: true, projects: 'containers*' },

@@ -15,6 +15,7 @@ it('chooses the previous release with every seed, and each older release in turn
 it('chooses a named release or all of them, and rejects an unknown one', () => {
   expect(chooseReleases(0, '0.3.0')).toEqual([RELEASES['0.3.0'], PREVIOUS_RELEASE]);
   expect(chooseReleases(0, PREVIOUS_RELEASE.version)).toEqual([PREVIOUS_RELEASE]);
+  expect(chooseReleases(0, 'previous')).toEqual([PREVIOUS_RELEASE]);
   expect(chooseReleases(0, 'all')).toEqual(ALL);
-  expect(() => chooseReleases(0, '0.3')).toThrow('must be all or one of 0.1.0, ');
+  expect(() => chooseReleases(0, '0.3')).toThrow('must be previous, all or one of 0.1.0, ');
 });

@@ -12,7 +12,7 @@ interface Queued extends Cost {
   readonly tier: string;
 }
 
-const isIntegration = ({ tier }: Queued): boolean => tier === 'integration';
+const isIntegration = ({ tier }: Queued): boolean => tier === 'integration' || tier === 'slow';
 const isHeavy = (file: Queued): boolean => isIntegration(file) && file.cpuSeconds >= HEAVY_FROM_CPU_SECONDS;
 
 /**
