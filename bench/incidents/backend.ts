@@ -1,6 +1,11 @@
 /** What the simulated backends and the real application servers have in common. */
 
 export const CHECK_PATH = '/ready';
+/** The paths of the mixed site. app.php repeats the last two. */
+export const ASSETS_PREFIX = '/assets/';
+export const POLLS_PREFIX = '/events/';
+export const LINKS_PREFIX = '/confirm/';
+export const LOGIN_PATH = '/login';
 
 export interface Behavior {
   /** The factor by which all service times grow. */

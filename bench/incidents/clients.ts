@@ -33,9 +33,11 @@ const ignore = (): void => undefined;
 export class Http1Client implements Client {
   readonly #address: string;
   readonly #port: number;
+  readonly #cookies: Map<string, string> | null;
   #idle: Socket[] = [];
 
-  constructor(address: string, port: number) {
+  constructor(address: string, port: number, keepsCookies = false) {
+    this.#cookies = keepsCookies ? new Map() : null;
     this.#address = address;
     this.#port = port;
   }
@@ -43,7 +45,8 @@ export class Http1Client implements Client {
   send({ method, path, workMs, timeoutMs }: Request): Promise<boolean> {
     this.#idle = this.#idle.filter((socket) => socket.readable);
     const socket = this.#idle.pop() ?? open(this.#address, this.#port).setEncoding('latin1').on('error', ignore);
-    const head = `${method} ${path} HTTP/1.1\r\nHost: 127.0.0.1:${this.#port}\r\nX-Work-Ms: ${workMs}\r\n`;
+    const cookie = this.#cookies?.size ? `Cookie: ${[...this.#cookies.values()].join('; ')}\r\n` : '';
+    const head = `${method} ${path} HTTP/1.1\r\nHost: 127.0.0.1:${this.#port}\r\nX-Work-Ms: ${workMs}\r\n${cookie}`;
     socket.write(method === 'POST' ? `${head}Content-Length: ${POST_BODY.length}\r\n\r\n${POST_BODY}` : `${head}\r\n`);
     return new Promise((resolve) => {
       let response = '';
@@ -57,7 +60,11 @@ export class Http1Client implements Client {
       const fail = (): void => finish(false, false);
       const read = (text: string): void => {
         response += text;
-        if (isComplete(response)) finish(response.startsWith('HTTP/1.1 200'), !/^connection: *close/im.test(response));
+        if (!isComplete(response)) return;
+        if (this.#cookies !== null)
+          for (const [, pair = '', name = ''] of response.matchAll(/^set-cookie: *(([^=]+)=[^;\r]*)/gim))
+            this.#cookies.set(name, pair);
+        finish(response.startsWith('HTTP/1.1 200'), !/^connection: *close/im.test(response));
       };
       const timer = setTimeout(fail, timeoutMs);
       socket.on('data', read).on('close', fail);
@@ -113,9 +120,9 @@ export class Http2Client implements Client {
   }
 }
 
-export async function untilReady(client: Client, name: string): Promise<void> {
+export async function untilReady(client: Client, name: string, path = CHECK_PATH): Promise<void> {
   const endMs = performance.now() + READY_TIMEOUT_MS;
-  while (!(await client.send({ method: 'GET', path: CHECK_PATH, workMs: 0, timeoutMs: READY_TIMEOUT_MS }))) {
+  while (!(await client.send({ method: 'GET', path, workMs: 0, timeoutMs: READY_TIMEOUT_MS }))) {
     if (performance.now() > endMs) throw new Error(`${name} did not get ready`);
     await sleep(READY_POLL_MS);
   }

@@ -1,9 +1,10 @@
-/** The balancers. HAProxy runs once for each incident, and a Flotilla cluster has a listener and a pool for each. */
+/** The balancers. HAProxy runs once for each incident, and a Flotilla cluster has a listener and a pool for each incident and contestant. */
 import { cpus } from 'node:os';
 import { join } from 'node:path';
 import { waitFor } from '@flotilla/shared/testing';
 import type { Testbed } from '../harness/testbed.ts';
-import { CHECK_PATH } from './backend.ts';
+import { ASSETS_PREFIX, CHECK_PATH, POLLS_PREFIX } from './backend.ts';
+import type { Incident } from './catalog.ts';
 import type { Entry } from './stage.ts';
 import type { Variant } from './variants.ts';
 
@@ -19,11 +20,18 @@ export interface Site extends Entry {
   readonly variant: Variant;
 }
 
-export interface Balancer {
+export interface Contestant {
   readonly name: string;
+  /** Selects the incidents in which it takes part. The default is all. */
+  readonly suits?: (incident: Incident) => boolean;
+  /** Further fields of its pools, for Flotilla. */
+  readonly pool?: object;
+}
+
+export interface Balancer {
+  /** They share the balancer's processes, because each idle cluster costs CPU time. */
+  readonly contestants: readonly Contestant[];
   readonly nodesCount: number;
-  /** A tuned balancer knows the number of workers. */
-  readonly isTuned: boolean;
   /** Starts the processes that stay for the whole run. */
   start?(testbed: Testbed): Promise<void>;
   /** Replaces the sites that the balancer serves. */
@@ -36,30 +44,44 @@ const HAPROXY_TUNING = `balance leastconn
   retry-on all-retryable-errors
   http-request disable-l7-retry if METH_POST`;
 
+/** The tuning is for a known number of workers, and for clients that give up soon. */
+const suitsTuning = ({ hasUnlimitedWorkers, timeoutMs }: Incident): boolean =>
+  !hasUnlimitedWorkers && timeoutMs === undefined;
+
+/** Assets and long polls need no worker, so they must not count against `maxconn`. */
+const haproxyBypass = (backendPorts: readonly number[]): string => `
+  use_backend bypass if { path_beg ${ASSETS_PREFIX} ${POLLS_PREFIX} }
+backend bypass
+  option redispatch 1
+${backendPorts.map((port) => `  server b${port} 127.0.0.1:${port} track web/b${port}\n`).join('')}`;
+
 function haproxyConfiguration({ ports, backendPorts, variant }: Site, isTuned: boolean): string {
   const isHttp2 = variant.protocol === 'h2c';
+  const isMixed = variant.site === 'mixed';
   return `global
   maxconn 4000
-listen web
+defaults
   mode http
-  bind 127.0.0.1:${ports[0]} ${isHttp2 ? 'proto h2' : ''}
   timeout connect 2s
   timeout client 60s
   timeout server 60s
+listen web
+  bind 127.0.0.1:${ports[0]} ${isHttp2 ? 'proto h2' : ''}
+  ${isMixed ? 'cookie SERVER insert indirect nocache' : ''}
   option httpchk GET ${CHECK_PATH} ${isHttp2 ? '\n  http-check send hdr host localhost' : ''}
   option redispatch 1
   default-server check ${isHttp2 ? 'proto h2 check-proto h2' : ''}
   ${isTuned ? HAPROXY_TUNING : ''}
   ${isTuned ? `default-server maxconn ${variant.workers} observe layer7 error-limit 5 on-error mark-down` : ''}
-${backendPorts.map((port) => `  server b${port} 127.0.0.1:${port}\n`).join('')}`;
+${backendPorts.map((port) => `  server b${port} 127.0.0.1:${port} cookie b${port}\n`).join('')}
+${isMixed && isTuned ? haproxyBypass(backendPorts) : ''}\n`;
 }
 
 export function haproxy(isTuned: boolean): Balancer {
   const name = `HAProxy, ${isTuned ? 'tuned' : 'default'}`;
   return {
-    name,
+    contestants: [{ name, ...(isTuned && { suits: suitsTuning }) }],
     nodesCount: 1,
-    isTuned,
     async serve(testbed, sites) {
       const start = (site: Site): Promise<number> => {
         const port = site.ports[0] as number;
@@ -76,13 +98,15 @@ export interface ClusterOptions {
   /** Clusters that run together need distinct slots. */
   readonly slot: number;
   readonly threads: string;
-  /** Further fields of each pool. */
-  readonly pool?: object;
   /** A folder for the logs of the nodes. By default, they are deleted with the testbed. */
   readonly logs?: string | undefined;
 }
 
-export function flotilla(name: string, { launcher, slot, threads, pool, logs }: ClusterOptions): Balancer {
+export function flotilla(
+  contestants: readonly Contestant[],
+  { launcher, slot, threads, logs }: ClusterOptions,
+): Balancer {
+  const name = `the cluster of ${launcher}`;
   const offset = slot * NODES.length;
   const raftAddress = (node: number): string => `127.0.0.1:${RAFT_PORT + offset + node}`;
   const startNode = (testbed: Testbed, node: number): Promise<number> => {
@@ -104,14 +128,13 @@ export function flotilla(name: string, { launcher, slot, threads, pool, logs }: 
     return testbed.start({ name, port, env, command }, ALL_CPUS);
   };
   return {
-    name,
+    contestants,
     nodesCount: NODES.length,
-    isTuned: false,
     async start(testbed) {
       await Promise.all(NODES.map((node) => startNode(testbed, node)));
     },
     async serve(_testbed, sites) {
-      const body = JSON.stringify(documentOf(sites, pool));
+      const body = JSON.stringify(documentOf(sites, contestants));
       const request = { method: 'PUT', headers: { 'content-type': 'application/json' }, body };
       const configure = async (): Promise<boolean> => {
         const response = await fetch(`http://127.0.0.1:${API_PORT + offset}/v1/config`, request);
@@ -124,7 +147,7 @@ export function flotilla(name: string, { launcher, slot, threads, pool, logs }: 
   };
 }
 
-function documentOf(sites: readonly Site[], poolFields: object | undefined): object {
+function documentOf(sites: readonly Site[], contestants: readonly Contestant[]): object {
   return {
     listeners: sites.map(({ ports: [port] }) => ({
       name: `l${port}`,
@@ -132,11 +155,12 @@ function documentOf(sites: readonly Site[], poolFields: object | undefined): obj
       protocol: 'http',
       routes: [{ pool: `p${port}` }],
     })),
-    pools: sites.map(({ ports: [port], backendPorts, variant }) => ({
+    pools: sites.map(({ ports: [port], backendPorts, variant, contestant }) => ({
       name: `p${port}`,
       backends: backendPorts.map((backendPort) => `127.0.0.1:${backendPort}`),
       upstream: { protocol: variant.protocol },
-      ...poolFields,
+      ...(variant.site === 'mixed' && { affinity: { type: 'cookie' } }),
+      ...contestants.find(({ name }) => name === contestant)?.pool,
     })),
   };
 }

@@ -1,20 +1,26 @@
 /**
  * Runs gunicorn with synchronous workers, or PHP-FPM behind its own nginx. For each request, the application reads its
  * slowdown and its error ratio from the file `behavior`. It appends two lines to the file `journal`: the method and
- * the path, and then the milliseconds by which it overslept.
+ * the path, and then the milliseconds by which it overslept. On the mixed site, nginx serves assets itself, and passes
+ * long polls to a push server, so neither needs a worker or is affected by the state of PHP.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type Backend, type Behavior, HEALTHY, type Journal } from './backend.ts';
+import { ASSETS_PREFIX, type Backend, type Behavior, HEALTHY, type Journal, POLLS_PREFIX } from './backend.ts';
 import { Http1Client, untilReady } from './clients.ts';
+import { SimulatedBackend } from './simulated-backend.ts';
 import type { Variant } from './variants.ts';
+
+const PUSH_ADDRESS = '127.0.0.3';
+const ASSET_BYTES = 2_048;
 
 export class RealBackend implements Backend {
   readonly port: number;
   readonly #variant: Variant;
   readonly #folder: string;
+  readonly #push: SimulatedBackend | null;
   /** Each leads a process group. The first one runs the application. */
   #children: ChildProcess[] = [];
   #hasHung = false;
@@ -25,10 +31,14 @@ export class RealBackend implements Backend {
     this.#folder = join(parentFolder, `backend-${port}`);
     mkdirSync(this.#folder);
     this.#write('journal', '');
+    this.#write('asset', 'x'.repeat(ASSET_BYTES));
+    this.#push =
+      variant.site === 'mixed' ? new SimulatedBackend(port, { ...variant, workers: Infinity }, PUSH_ADDRESS) : null;
     this.behave(HEALTHY);
   }
 
   async start(): Promise<void> {
+    await this.#push?.start();
     const commands = this.#variant.server === 'gunicorn' ? [this.#gunicorn()] : [this.#fpm(), this.#nginx()];
     const env = { ...process.env, PYTHONDONTWRITEBYTECODE: '1' };
     this.#children = commands.map(([program = '', ...args]) =>
@@ -40,6 +50,7 @@ export class RealBackend implements Backend {
   }
 
   async kill(): Promise<void> {
+    await this.#push?.kill();
     const children = this.#children.splice(0);
     for (const child of children) signalGroup(child, 'SIGKILL');
     await Promise.all(children.map((child) => once(child, 'exit')));
@@ -93,7 +104,10 @@ export class RealBackend implements Backend {
       'nginx.conf',
       `daemon off; master_process off; pid ${this.#folder}/nginx.pid;
       events { worker_connections 8000; }
-      http { access_log off; server { listen 127.0.0.1:${this.port}; location / {
+      http { access_log off; server { listen 127.0.0.1:${this.port};
+        location ${ASSETS_PREFIX} { root ${this.#folder}; try_files /asset =404; default_type text/css; expires 1h; }
+        location ${POLLS_PREFIX} { proxy_pass http://${PUSH_ADDRESS}:${this.port}; }
+        location / {
         include /etc/nginx/fastcgi_params;
         fastcgi_param SCRIPT_FILENAME ${import.meta.dirname}/app.php;
         fastcgi_param BACKEND_FOLDER ${this.#folder};

@@ -1,6 +1,7 @@
 /** Turns what the clients and the backends of one contestant have seen into figures. */
 import type { Arrival } from './arrivals.ts';
-import type { Journal } from './backend.ts';
+import { type Journal, LINKS_PREFIX } from './backend.ts';
+import { CLASSES, isPoll } from './mixed-site.ts';
 import type { Variant } from './variants.ts';
 
 /** Service is disturbed if this many of `WINDOW_COUNT` consecutive requests are abnormal. Fewer occur by chance. */
@@ -16,22 +17,35 @@ export interface Outcome extends Arrival {
 export interface Score {
   /** The requests lost during and after the incident, per 100 sent during it. A slow recovery takes it above 100. */
   readonly lostPercent: number;
+  /** The same for each class of the mixed site. Its long polls count only here, because they need no worker. */
+  readonly lostPercentByClass: Readonly<Record<string, number>>;
   /** Null if service was still disturbed at the end of the run. */
   readonly recoverySeconds: number | null;
   readonly sharesPercent: readonly number[];
   readonly repeatedPosts: number;
+  readonly repeatedLinks: number;
 }
 
 export function scoreOf(outcomes: readonly Outcome[], journals: readonly Journal[], variant: Variant): Score {
-  const counted = outcomes.filter(({ counts }) => counts);
-  const sentCount = counted.filter(({ phase }) => phase === 'during').length;
+  const lostPercentOf = (isIncluded: (arrival: Arrival) => boolean): number => {
+    const counted = outcomes.filter((outcome) => outcome.counts && isIncluded(outcome));
+    return (
+      (100 * counted.filter(({ isOk }) => !isOk).length) / counted.filter(({ phase }) => phase === 'during').length
+    );
+  };
   const delivered = journals.flatMap(({ requests }) => requests);
-  const posts = delivered.filter((request) => request.startsWith('POST '));
+  const repeated = (prefix: string): number => {
+    const requests = delivered.filter((request) => request.startsWith(prefix));
+    return requests.length - new Set(requests).size;
+  };
+  const classes = variant.site === 'mixed' ? Object.entries(CLASSES) : [];
   return {
-    lostPercent: (100 * counted.filter(({ isOk }) => !isOk).length) / sentCount,
+    lostPercent: lostPercentOf((arrival) => !isPoll(arrival)),
+    lostPercentByClass: Object.fromEntries(classes.map(([name, isIncluded]) => [name, lostPercentOf(isIncluded)])),
     recoverySeconds: recoverySeconds(outcomes, variant),
     sharesPercent: journals.map(({ requests }) => (100 * requests.length) / delivered.length),
-    repeatedPosts: posts.length - new Set(posts).size,
+    repeatedPosts: repeated('POST '),
+    repeatedLinks: repeated(`GET ${LINKS_PREFIX}`),
   };
 }
 

@@ -21,6 +21,7 @@ interface Job {
 export class SimulatedBackend implements Backend {
   readonly port: number;
   readonly #variant: Variant;
+  readonly #address: string;
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
   readonly #journal: Journal = { requests: [], oversleptMs: [] };
@@ -30,7 +31,8 @@ export class SimulatedBackend implements Backend {
   #behavior = HEALTHY;
   #busyCount = 0;
 
-  constructor(port: number, variant: Variant) {
+  constructor(port: number, variant: Variant, address = '127.0.0.1') {
+    this.#address = address;
     this.port = port;
     this.#variant = variant;
     this.#server =
@@ -43,7 +45,7 @@ export class SimulatedBackend implements Backend {
   }
 
   async start(): Promise<void> {
-    await once(this.#server.listen(this.port, '127.0.0.1'), 'listening');
+    await once(this.#server.listen(this.port, this.#address), 'listening');
   }
 
   kill(): Promise<void> {

@@ -1,9 +1,10 @@
 /** Stages one incident for several contestants at once. Each has its own backends, and all get the same requests. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Arrival, arrivalsOf, CLIENTS_COUNT } from './arrivals.ts';
-import type { Backend } from './backend.ts';
+import { type Backend, LOGIN_PATH } from './backend.ts';
 import { type IncidentName, incidentOf } from './catalog.ts';
 import { type Client, Http1Client, Http2Client, untilReady } from './clients.ts';
+import { hasSession, mix, officeAddressOf } from './mixed-site.ts';
 import { RealBackend } from './real-backend.ts';
 import { type Outcome, type Score, scoreOf } from './scores.ts';
 import { SimulatedBackend } from './simulated-backend.ts';
@@ -63,10 +64,14 @@ export class Stage {
       variant.server === 'simulated'
         ? new SimulatedBackend(port, { ...variant, workers })
         : new RealBackend(port, variant, folder);
+    const visitor = (entry: Entry, at: number): Client => {
+      const office = variant.site === 'mixed' ? officeAddressOf(at) : undefined;
+      return this.#client(office ?? `127.1.${at}.1`, entry, at, this.#hasSession(at));
+    };
     this.#sides = plan.entries.map((entry) => ({
       ...entry,
       backends: entry.backendPorts.map(backendAt),
-      clients: Array.from({ length: CLIENTS_COUNT }, (_, at) => this.#client(`127.1.${at}.1`, entry, at)),
+      clients: Array.from({ length: CLIENTS_COUNT }, (_, at) => visitor(entry, at)),
       outcomes: [],
     }));
   }
@@ -75,15 +80,23 @@ export class Stage {
     await Promise.all(this.#sides.flatMap(({ backends }) => backends.map((backend) => backend.start())));
   }
 
-  /** Opens the connection of each client, so that the measurement does not begin with a burst of handshakes. */
+  /**
+   * Opens the connection of each client, so that the measurement does not begin with a burst of handshakes. The logins
+   * follow each other directly, so that every balancer spreads the sessions evenly.
+   */
   async warmUp(): Promise<void> {
-    for (const { clients, contestant } of this.#sides)
-      for (const client of clients) await untilReady(client, contestant);
+    const warmUp = async ({ clients, contestant }: Side): Promise<void> => {
+      for (const [at, client] of clients.entries()) if (!this.#hasSession(at)) await untilReady(client, contestant);
+      for (const [at, client] of clients.entries())
+        if (this.#hasSession(at)) await untilReady(client, contestant, LOGIN_PATH);
+    };
+    await Promise.all(this.#sides.map(warmUp));
   }
 
   async run(): Promise<Measurement> {
     const { incident, variant } = this.#plan;
-    const arrivals = arrivalsOf(incidentOf(incident), variant);
+    const uniform = arrivalsOf(incidentOf(incident), variant);
+    const arrivals = variant.site === 'mixed' ? mix(uniform, variant) : uniform;
     const [lagMs] = await Promise.all([this.#send(arrivals), Promise.all(this.#sides.map((side) => this.#harm(side)))]);
     const outcomes = await Promise.all(this.#sides.map((side) => Promise.all(side.outcomes)));
     const journals = this.#sides.map(({ backends }) => backends.map((backend) => backend.journal()));
@@ -104,9 +117,14 @@ export class Stage {
     await Promise.all(this.#sides.flatMap(({ backends }) => backends.map((backend) => backend.kill())));
   }
 
-  #client(address: string, { ports }: Entry, index: number): Client {
+  #hasSession(client: number): boolean {
+    return this.#plan.variant.site === 'mixed' && hasSession(client);
+  }
+
+  #client(address: string, { ports }: Entry, index: number, keepsCookies = false): Client {
     const port = ports[index % ports.length] as number;
-    const client = new (this.#plan.variant.protocol === 'h2c' ? Http2Client : Http1Client)(address, port);
+    const isHttp2 = this.#plan.variant.protocol === 'h2c';
+    const client = isHttp2 ? new Http2Client(address, port) : new Http1Client(address, port, keepsCookies);
     this.#clients.push(client);
     return client;
   }
@@ -125,10 +143,21 @@ export class Stage {
         isOk,
         waitedMs: performance.now() - sentMs - arrival.workMs,
       });
-      for (const { clients, outcomes } of this.#sides)
-        outcomes.push((clients[arrival.client] as Client).send(arrival).then(outcomeOf));
+      for (const side of this.#sides) side.outcomes.push(this.#visit(side, arrival).then(outcomeOf));
     }
     return lagMs;
+  }
+
+  async #visit(side: Side, arrival: Arrival): Promise<boolean> {
+    const { client: index, assets = [], timeoutMs } = arrival;
+    const visitor = side.clients[index];
+    if (visitor === undefined) {
+      const crawler = this.#client(`127.3.${index >> 8}.${index & 255}`, side, index);
+      return crawler.send(arrival).finally(() => crawler.close());
+    }
+    if (!(await visitor.send(arrival))) return false;
+    const loaded = await Promise.all(assets.map((path) => visitor.send({ method: 'GET', path, workMs: 0, timeoutMs })));
+    return loaded.every(Boolean);
   }
 
   async #harm(side: Side): Promise<void> {

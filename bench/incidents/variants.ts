@@ -20,6 +20,8 @@ export const DEFAULTS = {
   protocol: 'http1',
   /** `queued` health checks wait for a worker, and `bypass` checks do not. */
   checks: 'queued',
+  /** `uniform`, or `mixed` with assets, sessions, one-time links, long polls and an office. */
+  site: 'uniform',
   seed: 1,
 };
 
@@ -39,18 +41,24 @@ export const PRESETS: Readonly<Record<string, Partial<Variant>>> = {
   h2c: { protocol: 'h2c' },
   gunicorn: { server: 'gunicorn' },
   'php-fpm': { server: 'php-fpm' },
+  mixed: { server: 'php-fpm', site: 'mixed' },
 };
 
 export const capacityPerSecond = ({ backends, workers, serviceMs }: Variant): number =>
   (1_000 * backends * workers) / serviceMs;
 
+export const runMs = ({ beforeSeconds, seconds, afterSeconds }: Variant): number =>
+  1_000 * (beforeSeconds + seconds + afterSeconds);
+
 export function validate(variant: Variant): void {
   for (const [name, value] of Object.entries(variant))
     if (typeof value === 'number' && !(value > 0)) throw new Error(`${name} must be a positive number`);
-  const { server, protocol, checks } = variant;
+  const { server, protocol, checks, site } = variant;
   if (!['simulated', 'gunicorn', 'php-fpm'].includes(server)) throw new Error(`unknown server: ${server}`);
   if (!['http1', 'h2c'].includes(protocol)) throw new Error(`unknown protocol: ${protocol}`);
   if (!['queued', 'bypass'].includes(checks)) throw new Error(`unknown kind of checks: ${checks}`);
+  if (!['uniform', 'mixed'].includes(site)) throw new Error(`unknown site: ${site}`);
+  if (site === 'mixed' && server !== 'php-fpm') throw new Error('the mixed site needs the server php-fpm');
   if (server !== 'simulated' && (protocol !== 'http1' || checks !== 'queued'))
     throw new Error('h2c and checks that bypass the workers need the simulated server');
 }

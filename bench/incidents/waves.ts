@@ -3,6 +3,7 @@
  * configuration disturbs a measurement. All share one thread, which takes less CPU time than one for each.
  */
 import type { Testbed } from '../harness/testbed.ts';
+import { SPREAD_CRAWLER } from './arrivals.ts';
 import { type IncidentName, incidentOf } from './catalog.ts';
 import type { Balancer, Site } from './contestants.ts';
 import { type Measurement, type Plan, Stage } from './stage.ts';
@@ -14,7 +15,7 @@ const FIRST_PORT = 10_000;
 const COSTLY_FACTOR = 2;
 
 export function planAll(
-  variants: ReadonlyMap<string, Variant>,
+  variants: readonly (readonly [preset: string, variant: Variant])[],
   incidents: readonly IncidentName[],
   balancers: readonly Balancer[],
 ): Plan[] {
@@ -23,17 +24,18 @@ export function planAll(
   const plans: Plan[] = [];
   for (const [preset, variant] of variants)
     for (const incident of incidents) {
-      const { hasUnlimitedWorkers, timeoutMs } = incidentOf(incident);
-      if (hasUnlimitedWorkers && variant.server !== 'simulated') continue;
-      // The tuning is for a known number of workers, and for clients that give up soon.
-      const suitsTuning = !hasUnlimitedWorkers && timeoutMs === undefined;
-      const entries = balancers
-        .filter(({ isTuned }) => suitsTuning || !isTuned)
-        .map(({ name, nodesCount }) => ({
-          contestant: name,
-          ports: takePorts(nodesCount),
-          backendPorts: takePorts(variant.backends),
-        }));
+      const facts = incidentOf(incident);
+      if (facts.hasUnlimitedWorkers && variant.server !== 'simulated') continue;
+      if (facts.skipsMixedSite && variant.site === 'mixed') continue;
+      const entries = balancers.flatMap(({ contestants, nodesCount }) =>
+        contestants
+          .filter(({ suits }) => suits?.(facts) ?? true)
+          .map(({ name }) => ({
+            contestant: name,
+            ports: takePorts(nodesCount),
+            backendPorts: takePorts(variant.backends),
+          })),
+      );
       if (entries.length > 0) plans.push({ preset, incident, variant, entries });
     }
   return plans;
@@ -41,9 +43,10 @@ export function planAll(
 
 /** Estimates the requests per second that all contestants get together during the incident. */
 function rateOf({ incident, variant, entries }: Plan): number {
-  const { load = variant.load, hasCrawler } = incidentOf(incident);
+  const { load = variant.load, hasCrawler, hasSpreadCrawler } = incidentOf(incident);
+  const crawlerLoad = hasCrawler ? 1 : hasSpreadCrawler ? SPREAD_CRAWLER.load / SPREAD_CRAWLER.workFactor : 0;
   const factor = variant.server === 'simulated' && variant.protocol === 'http1' ? 1 : COSTLY_FACTOR;
-  return capacityPerSecond(variant) * (load + (hasCrawler ? 1 : 0)) * entries.length * factor;
+  return capacityPerSecond(variant) * (load + crawlerLoad) * entries.length * factor;
 }
 
 /** Puts each plan into the first wave that has room. A plan above `rateMax` runs alone. */
@@ -66,9 +69,11 @@ export async function runWave(
   balancers: readonly Balancer[],
 ): Promise<Measurement[]> {
   const stages = plans.map((plan) => new Stage(plan, testbed.folder));
-  const sitesOf = ({ name }: Balancer): Site[] =>
+  const sitesOf = ({ contestants }: Balancer): Site[] =>
     plans.flatMap(({ entries, variant }) =>
-      entries.filter(({ contestant }) => contestant === name).map((entry) => ({ ...entry, variant })),
+      entries
+        .filter(({ contestant }) => contestants.some(({ name }) => name === contestant))
+        .map((entry) => ({ ...entry, variant })),
     );
   let measurements: Measurement[] = [];
   await Promise.all(stages.map((stage) => stage.startBackends()));
