@@ -1,6 +1,6 @@
 /** A model of the API that a deployment uses. Its backends are idle, and their states take effect at once. */
 import { text } from 'node:stream/consumers';
-import type { BackendHealth, BackendState } from '@flotilla/shared';
+import type { BackendHealth, BackendState, BackendUsage } from '@flotilla/shared';
 import { ApiClient, parseServers } from '../client/index.ts';
 import { serve } from './stub-api.ts';
 
@@ -8,7 +8,7 @@ export interface ModelBackend extends Pick<BackendHealth, 'failure'> {
   readonly pool: string;
   readonly id: string;
   readonly address: string;
-  readonly weight: number;
+  weight: number;
   state: BackendState;
   verdict: BackendHealth['verdict'];
   enabledSince: number;
@@ -34,6 +34,8 @@ export class PoolModel {
   hasProbes = true;
   /** Returns the outcomes that a backend adds between two reads. Without it, the model counts no requests. */
   load?: (backend: ModelBackend) => Readonly<Record<string, number>>;
+  /** Returns the facts in which a backend differs from an idle one whose state all nodes have confirmed. */
+  usage?: (backend: ModelBackend) => Partial<BackendUsage>;
   /** Whether the pools get their backends from DNS. */
   discovers = false;
   /** Runs after each request has taken effect. */
@@ -145,6 +147,7 @@ export class PoolModel {
     const isUsed = (each: ModelBackend): boolean => each.state === 'enabled' && each.verdict === 'up';
     const others = this.backends.filter((each) => each.pool === backend.pool && each !== backend && isUsed(each));
     const facts = { backend: backend.id, othersInService: others.length, checkedOnReturn: true, nodes: [] };
-    return { ...backend, ...facts, used: isUsed(backend), idle: backend.state !== 'enabled', waitsFor: '' };
+    const effect = { used: isUsed(backend), idle: backend.state !== 'enabled', waitsFor: '' };
+    return { ...backend, ...facts, ...effect, ...this.usage?.(backend) };
   }
 }

@@ -213,6 +213,72 @@ it('keeps the last old server if the release crashes after it has served well', 
   expect(await deploy(model)).toMatchObject({ error, during: ['a: web/a'], after: 'web/a' });
 });
 
+it('keeps the last old server for --watch, although the release has already served enough requests', async () => {
+  const model = await PoolModel.start('web/a web/b');
+  const commandsAtMs: number[] = [];
+  model.load = () => ({ success: 10 });
+  const command = (): void => void commandsAtMs.push(performance.now());
+  expect(await deploy(model, { command, watch: 4_000 })).toMatchObject({ error: null });
+  expect(commandsAtMs[1]! - commandsAtMs[0]!).toBeGreaterThanOrEqual(4_000);
+});
+
+it('rejects a release that fails real requests on the last server, which no further step follows', async () => {
+  const model = await PoolModel.start('web/a web/b');
+  model.load = ({ id, enabledSince }) => (id === 'b' && enabledSince > 0 ? { 'server-error': 30 } : { success: 30 });
+  const error = expect.stringContaining('requests to b failed');
+  expect(await deploy(model, { watch: 0 })).toMatchObject({ error, during: { length: 2 }, after: 'web/b' });
+});
+
+it('never enables a server that fails its check after the command', async () => {
+  const model = await PoolModel.start('web/a web/b');
+  const result = await deploy(model, { command: (server) => void (server.verdict = 'down') });
+  const error = expect.stringContaining('the check of pool web fails');
+  expect(result).toMatchObject({ error, during: ['a: web/a'], after: 'web/a' });
+  expect(model.get('web/a').enabledSince).toBe(0);
+});
+
+it('does not even drain a server that its pool cannot spare', async () => {
+  const model = await PoolModel.start('web/a web/b');
+  const situations = new Set<string>();
+  model.onRequest = () => void situations.add(model.outOfService);
+  expect((await deploy(model, { minInService: 2 })).error).toContain('--min-in-service is 2');
+  expect([...situations]).toEqual(['']);
+});
+
+it('restores a server if the other one fails during its drain', async () => {
+  const model = await PoolModel.start('web/a web/b');
+  model.onRequest = () => void (model.get('web/a').state === 'draining' && (model.get('web/b').verdict = 'down'));
+  const error = expect.stringContaining('the pool has 0 in service');
+  expect(await deploy(model)).toMatchObject({ error, during: [], after: '' });
+});
+
+it('waits for open requests before it runs the command', async () => {
+  const model = await PoolModel.start('web/a web/b');
+  let openCount = 6;
+  model.usage = ({ state }) => ({ idle: state !== 'enabled' && (openCount = Math.max(0, openCount - 1)) === 0 });
+  expect(await deploy(model, { only: ['a'], command: () => openCount })).toMatchObject({ error: null, after: '' });
+});
+
+it('does not run the command if a node has not confirmed the maintenance', async () => {
+  const model = await PoolModel.start('web/a web/b');
+  const pending = { node: 'n2', status: 'pending', open: null, othersInService: null, reason: '' } as const;
+  model.usage = ({ state }) => ({ nodes: state === 'maintenance' ? [pending] : [] });
+  const error = expect.stringContaining('web/a may still get requests');
+  expect(await deploy(model)).toMatchObject({ error, during: [], after: '' });
+});
+
+it('skips backends that are out of service unless --only names them, and always those of weight 0', async () => {
+  const model = await PoolModel.start('web/a web/b web/c web/d web/e');
+  model.get('web/a').state = 'draining';
+  model.get('web/b').state = 'maintenance';
+  model.get('web/c').weight = 0;
+  const deployed: string[] = [];
+  const command = ({ id }: ModelBackend): void => void deployed.push(id);
+  expect(await deploy(model, { command })).toMatchObject({ error: null, after: 'web/a(draining) web/b' });
+  expect(await deploy(model, { command, only: ['b', 'c'] })).toMatchObject({ error: null, after: 'web/a(draining)' });
+  expect(deployed).toEqual(['d', 'e', 'b']);
+});
+
 it('does not excuse a broken page because a deployed server fails it too', async () => {
   const model = await PoolModel.start('web/a web/b');
   const command = ({ id }: ModelBackend): void => {
