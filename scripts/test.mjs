@@ -45,7 +45,7 @@ const STEPS = [
   { name: 'packaging', group: 'docker', optIn: true, needsNetwork: true },
   { name: 'pods', optIn: true, needsNetwork: true },
   { name: 'soak', optIn: true, command: ['test/chaos/soak.ts'] },
-  { name: 'mutations', optIn: true, command: ['packages/simulator/src/mutations/main.ts'] },
+  { name: 'mutations', optIn: true, command: ['test/mutations/main.ts'] },
 ];
 
 function usage(error) {
