@@ -1,37 +1,36 @@
-/** Tests that the threads of a real node find the limit of a backend together, and that it ends with the control thread. */
+/** Tests that the threads of a real node find the limit of a backend together, and that a crash of the control thread ends it. */
 import type { ServerResponse } from 'node:http';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { httpGet, startHttpBackend } from '@flotilla/dataplane/testing';
 import { expectIncidents, waitFor } from '@flotilla/shared/testing';
 import { expect, onTestFinished, test } from 'vitest';
 import { Cluster } from '../harness/cluster.ts';
 
 const WORKERS_COUNT = 2;
-const WORK_MS = 50;
+const WORK_MS = 100;
 const FLOOD_COUNT = 80;
 
-/** Starts a backend whose checks wait in the same backlog as its requests. */
+/** Starts a backend whose requests wait for workers. It counts the health checks, which need none. */
 async function startWorkers() {
-  const backlog: { readonly path: string; readonly response: ServerResponse }[] = [];
-  const state = { backlog, busyCount: 0, doneCount: 0, workMs: WORK_MS, slowdown: 1, isFrozen: false };
+  const backlog: ServerResponse[] = [];
+  const state = { backlog, busyCount: 0, doneCount: 0, checksCount: 0, isFrozen: false };
   const work = (): void => {
     while (state.busyCount < WORKERS_COUNT && backlog.length > 0 && !state.isFrozen) {
-      const { path, response } = backlog.shift()!;
-      if (path === '/ready') {
-        state.workMs *= state.slowdown;
-        response.end();
-        continue;
-      }
+      const response = backlog.shift()!;
       state.busyCount++;
       setTimeout(() => {
         state.busyCount--;
         state.doneCount++;
         response.end();
         work();
-      }, state.workMs);
+      }, WORK_MS);
     }
   };
   const backend = await startHttpBackend('b1', ({ url = '' }, response) => {
-    backlog.push({ path: url, response });
+    if (url === '/ready') {
+      state.checksCount++;
+      response.end();
+    } else backlog.push(response);
     work();
   });
   onTestFinished(() => backend.close());
@@ -53,7 +52,7 @@ test('serves a client during the flood of another, and releases the queue if the
         {
           name: 'api',
           adaptive: true,
-          health: { path: '/ready', timeoutMs: 20_000, intervalMs: 30_000 },
+          health: { path: '/ready', timeoutMs: 20_000, intervalMs: 300_000 },
           backends: [{ id: 'b1', address: `127.0.0.1:${port}` }],
         },
       ],
@@ -64,7 +63,9 @@ test('serves a client during the flood of another, and releases the queue if the
   // New connections spread the requests of each client over both threads.
   const get = (client: string) =>
     httpGet(node.webPort, { headers: { 'x-forwarded-for': client, connection: 'close' } });
-  for (let count = 0; count < 24; count++) await get('10.0.0.1');
+  // The pool learns that its normal load is one worker for half of the time.
+  for (let count = 0; count < 24; count++) await get('10.0.0.1').then(() => sleep(WORK_MS));
+  const { checksCount } = state;
 
   let isFlooding = true;
   onTestFinished(() => void (isFlooding = false));
@@ -74,14 +75,12 @@ test('serves a client during the flood of another, and releases the queue if the
   };
   for (let count = 0; count < FLOOD_COUNT; count++) void flood();
   await waitFor('the backlog', () => state.backlog.length > FLOOD_COUNT / 4, { everyMs: 5 });
-  await waitFor('the flood to wait in the proxy', () => state.backlog.length < FLOOD_COUNT / 8, { timeoutMs: 15_000 });
+  await waitFor('the flood to wait in the proxy', () => state.backlog.length < FLOOD_COUNT / 6, { timeoutMs: 15_000 });
   const doneBefore = state.doneCount;
   expect((await get('10.0.0.1')).status).toBe(200);
   expect(state.doneCount - doneBefore, 'the requests that were served first').toBeLessThan(FLOOD_COUNT / 2);
-
-  // Only a delay that grows from check to check is reported as an overload.
-  Object.assign(state, { workMs: 200, slowdown: 1.6 });
   await node.process.waitForOutput('a backend has no free worker');
+  expect(state.checksCount, 'the health checks').toBe(checksCount);
 
   state.isFrozen = true;
   expect(state.backlog.length).toBeLessThan(FLOOD_COUNT / 2);

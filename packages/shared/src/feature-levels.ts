@@ -244,7 +244,9 @@ export const FEATURE_LEVELS = [
     level: 10,
     version: '0.8.0',
     commit: null,
-    features: {},
+    features: {
+      hedging: 'A pool can send a late request to a second backend.',
+    },
     shims: [],
     fallbacks: [],
   },

@@ -1,86 +1,56 @@
-/** The simulated incidents, which are those of `bench/incidents.ts`, and the set-ups in which they happen. */
-import type { PoolSpec } from '@flotilla/shared';
+/** What can happen to a simulated site for 20 seconds. */
 import type { Server } from './server.ts';
 
-export const USUAL_SETUP = {
-  seed: 1,
-  nodes: 3,
-  threads: 2,
-  backends: 4,
-  workers: 4,
-  serviceMs: 200,
-  /** The usual load, as a part of the capacity. */
-  load: 0.5,
-  /** Clients wait this many service times, but at least as long as with 200 ms. */
-  timeoutUnits: 15,
-  /** The incident lasts this many service times, with the same minimum. */
-  duringUnits: 100,
-  checksBypass: false,
-  /** True if paths have names instead of numbers, so that hardly any is requested twice. */
-  hasSlugs: false,
-  pool: {} as Partial<PoolSpec>,
-};
-export type Setup = typeof USUAL_SETUP;
-
 export interface Incident {
-  readonly setup?: Partial<Setup>;
-  begin?(victim: Server, all: readonly Server[], setup: Setup): void;
-  readonly load?: number;
-  /** Every request takes this many service times longer. */
-  readonly addedUnits?: number;
-  /** What happens to a tenth of the requests, which have their own path. The clients of `poll` wait for it. */
-  readonly reports?: 'hang' | 'poll' | 'fail';
-  /** How many service times each of them takes, if not 50. */
-  readonly reportUnits?: number;
-  /** True if they behave like that at all times, and not only during the incident. */
-  readonly areReportsUsual?: boolean;
-  /** True if the client of every second long poll leaves halfway, as when a user opens another page. */
-  readonly arePollsLeft?: boolean;
-  /** True if one in twenty clients of a hanging path waits for its response. */
-  readonly areSomePatient?: boolean;
-  /** Each backend stops for this long about once a second. */
+  /** What goes wrong with the first server. */
+  readonly faults?: Partial<Server['faults']>;
+  /** The first server starts again with empty caches. */
+  readonly restarts?: boolean;
+  /** The first server stands still for this long, or all do so again and again. */
   readonly pauseMs?: number;
-  /** Many requests from one client, or from many clients for one path. */
-  readonly flood?: 'client' | 'path';
+  readonly repeatedPauseMs?: number;
+  /** The load, as a part of the capacity. What exceeds the usual load comes from the same visitors, or from new ones. */
+  readonly load?: number;
+  readonly areVisitorsNew?: boolean;
+  /** All work takes this much longer, at once or more and more. */
+  readonly addedMs?: number;
+  readonly isGradual?: boolean;
+  /** Reports take ten seconds. Their clients give up, wait, or get an error instead. */
+  readonly reports?: 'hang' | 'slow' | 'fail';
+  /**
+   * Unwanted requests: many connections from one address, for one path from the visitors' addresses, or from thousands of
+   * addresses for expensive paths or for the visitors' own.
+   */
+  readonly flood?: 'client' | 'path' | 'spread' | 'spread-pages';
+  /** A wanted client sends this many requests at once, and waits for them. */
+  readonly batchCount?: number;
 }
 
-const UNLIMITED = { workers: Infinity };
-const USUAL_POLLS = { reports: 'poll', reportUnits: 25, areReportsUsual: true } as const;
-
-export const HARMFUL = {
-  hang: { begin: (victim) => (victim.hangs = true) },
-  slow: { begin: (victim) => (victim.slowdown = 10) },
-  errors: { begin: (victim) => (victim.failingRatio = 1) },
-  flaky: { begin: (victim) => (victim.failingRatio = 0.4) },
+export const INCIDENTS = {
+  calm: {},
+  hang: { faults: { hangs: true } },
+  slow: { faults: { slowdown: 10 } },
+  errors: { faults: { failingRatio: 1 } },
+  flaky: { faults: { failingRatio: 0.4 } },
+  'failing-posts': { faults: { failsPosts: true } },
+  'lost-files': { faults: { hasLostFiles: true } },
+  restart: { restarts: true },
+  pause: { pauseMs: 4_000 },
+  pauses: { repeatedPauseMs: 600 },
+  'full-load': { load: 1 },
   surge: { load: 1.5 },
+  launch: { load: 1.5, areVisitorsNew: true },
+  'all-slower': { addedMs: 1_000 },
+  'all-much-slower': { addedMs: 2_600 },
+  'slower-surge': { load: 1, addedMs: 1_000 },
+  'slower-and-slower': { addedMs: 2_800, isGradual: true },
+  'hanging-path': { reports: 'hang' },
+  'slow-path': { reports: 'slow' },
+  'failing-path': { reports: 'fail' },
   crawler: { flood: 'client' },
   'path-flood': { flood: 'path' },
-  'slow-path': { reports: 'hang' },
+  'spread-crawler': { flood: 'spread' },
+  'spread-page-crawler': { flood: 'spread-pages' },
+  batch: { batchCount: 100 },
 } satisfies Record<string, Incident>;
-
-/** In these, the backends can serve everything in time. */
-export const HARMLESS = {
-  calm: {},
-  batch: { load: 1.5, setup: { timeoutUnits: 275 } },
-  burst: { load: 3, setup: UNLIMITED },
-  'long-polls': { reports: 'poll', setup: UNLIMITED },
-  pauses: { reports: 'poll', pauseMs: 200, setup: UNLIMITED },
-  'polls-and-long-pauses': { ...USUAL_POLLS, pauseMs: 1_000, setup: { ...UNLIMITED, backends: 2 } },
-  'polls-that-are-left': { ...USUAL_POLLS, arePollsLeft: true, pauseMs: 1_000, setup: { ...UNLIMITED, backends: 2 } },
-  'polls-and-slow-checks': {
-    ...USUAL_POLLS,
-    setup: { ...UNLIMITED, backends: 2 },
-    begin(_victim, all) {
-      for (const server of all) server.checkMs = 1_000;
-    },
-  },
-  'failing-path': { reports: 'fail' },
-  'all-slower': { addedUnits: 5, setup: UNLIMITED },
-  'slow-dependency': {
-    addedUnits: 5,
-    setup: UNLIMITED,
-    begin(_victim, all, { serviceMs }) {
-      for (const server of all) server.checkMs = 5 * serviceMs;
-    },
-  },
-} satisfies Record<string, Incident>;
+export type IncidentName = keyof typeof INCIDENTS;

@@ -1,33 +1,43 @@
 /**
  * Prints the percentage of requests that each simulated incident loses, with and without `adaptive`.
  *
- *   ./scripts/with-node node test/model/incidents/main.ts [SETUP_AS_JSON] [INCIDENT,...] [SEEDS]
+ *   ./scripts/with-node node test/model/incidents/main.ts [--sites FROM-TO] [--site JSON] [--only INCIDENT,...] [--seeds 5]
+ *
+ * Without `--sites`, it plays the uniform site. `--site` replaces fields of each site.
  */
-import { HARMFUL, HARMLESS, type Incident, type Setup } from './incidents.ts';
-import { simulate } from './simulation.ts';
+import { parseArgs } from 'node:util';
+import { compare, meanLostPercent } from './comparison.ts';
+import { type Incident, INCIDENTS } from './incidents.ts';
+import { mixedSite, type Site, UNIFORM } from './site.ts';
 
-const [json = '{}', only = '', seeds = '5'] = process.argv.slice(2);
-const setup = JSON.parse(json) as Partial<Setup>;
-const mean = (numbers: readonly number[]): number => numbers.reduce((sum, each) => sum + each, 0) / numbers.length;
+const text = { type: 'string' } as const;
+const { values } = parseArgs({ options: { sites: text, site: text, only: text, seeds: text } });
+const range = (from: number, to = from): number[] => Array.from({ length: to - from + 1 }, (_, at) => from + at);
 const rounded = (number: number): number => Math.round(number * 10) / 10;
 
-function row(incident: Incident): Record<string, number> {
-  const run = (adaptive: boolean) =>
-    Array.from({ length: Number(seeds) }, (_, at) =>
-      simulate(incident, { ...setup, seed: at + 1, pool: { ...setup.pool, adaptive } }),
-    );
-  const results = run(true);
-  const lost = results.map(({ lostPercent }) => lostPercent);
+const [from = 0, to = from] = values.sites?.split('-').map(Number) ?? [];
+const changes = JSON.parse(values.site ?? '{}') as Partial<Site>;
+const seeds = range(1, Number(values.seeds ?? 5));
+
+function row(name: string, incident: Incident): Record<string, number> {
+  const comparisons = range(from, to).map((number) => {
+    const site = { ...(values.sites === undefined ? UNIFORM : mixedSite(number)), ...changes };
+    const comparison = compare(site, incident, seeds);
+    for (const harm of comparison.harms) console.log(`site ${number}, ${name}, ${harm}`);
+    return comparison;
+  });
+  const results = comparisons.flatMap(({ adaptive }) => adaptive);
+  const perRun = (event: string): number =>
+    rounded(results.flatMap(({ events }) => events.filter((each) => each.event === event)).length / results.length);
   return {
-    without: rounded(mean(run(false).map(({ lostPercent }) => lostPercent))),
-    with: rounded(mean(lost)),
-    worst: rounded(Math.max(...lost)),
-    'recovery s': rounded(mean(results.map(({ recoveryMs }) => recoveryMs)) / 1000),
-    avoidances: rounded(mean(results.map(({ events }) => events.filter((event) => event === 'avoided').length))),
-    checks: Math.round(mean(results.map(({ checksCount }) => checksCount))),
+    plain: rounded(meanLostPercent(comparisons.flatMap(({ plain }) => plain))),
+    adaptive: rounded(meanLostPercent(results)),
+    worst: rounded(Math.max(...results.map(({ lostPercent }) => lostPercent))),
+    avoidances: perRun('avoided'),
+    limits: perRun('overloaded'),
+    'harmed sites': comparisons.filter(({ harms }) => harms.length > 0).length,
   };
 }
 
-const incidents = Object.entries<Incident>({ ...HARMFUL, ...HARMLESS });
-const chosen = incidents.filter(([name]) => only === '' || only.split(',').includes(name));
-console.table(Object.fromEntries(chosen.map(([name, incident]) => [name, row(incident)])));
+const chosen = Object.entries<Incident>(INCIDENTS).filter(([name]) => values.only?.split(',').includes(name) !== false);
+console.table(Object.fromEntries(chosen.map(([name, incident]) => [name, row(name, incident)])));

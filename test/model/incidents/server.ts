@@ -1,68 +1,83 @@
 /** A simulated application server with workers and a backlog. It works on a request even if its client has left. */
 import type { Agenda } from '../agenda.ts';
+import type { RequestType } from './site.ts';
 
 const NETWORK_MS = 0.5;
 /** Multiples of the golden ratio spread the failures evenly. */
 const GOLDEN_RATIO = 0.618;
+/** A cold server is this many times slower at first, and has its usual speed after this many requests. */
+const COLD_SLOWDOWN = 8;
+const WARM_COUNT = 200;
+
+export interface Job {
+  readonly type: RequestType;
+  readonly workMs: number;
+  readonly needsWorker: boolean;
+  readonly status: number;
+}
+
+const HEALTHY = { slowdown: 1, hangs: false, failingRatio: 0, failsPosts: false, hasLostFiles: false };
 
 export class Server {
-  slowdown = 1;
-  hangs = false;
-  failingRatio = 0;
-  /** How long a health check takes, once it has a worker. */
-  checkMs = 0;
+  /** What an incident changes. */
+  readonly faults = { ...HEALTHY };
   readonly #agenda: Agenda;
   readonly #workersCount: number;
+  readonly #slowdown: number;
   readonly #backlog: { readonly workMs: number; readonly done: () => void }[] = [];
   readonly #hung: (() => void)[] = [];
   #busyCount = 0;
   #seenCount = 0;
+  #servedCount = Infinity;
 
-  constructor(agenda: Agenda, workersCount: number) {
+  constructor(agenda: Agenda, workersCount: number, slowdown: number) {
     this.#agenda = agenda;
     this.#workersCount = workersCount;
+    this.#slowdown = slowdown;
   }
 
-  serve(workMs: number, respond: (status: number) => void): void {
-    const fails = (this.#seenCount++ * GOLDEN_RATIO) % 1 < this.failingRatio;
-    if (fails) this.#agenda.after(NETWORK_MS, () => respond(500));
-    else this.#enqueue(workMs, () => respond(200));
+  serve({ type, workMs, needsWorker, status }: Job, respond: (status: number) => void): void {
+    const { failingRatio, failsPosts, hasLostFiles } = this.faults;
+    const fails = needsWorker && (this.#seenCount++ * GOLDEN_RATIO) % 1 < failingRatio;
+    if (hasLostFiles) this.#agenda.after(NETWORK_MS, () => respond(404));
+    else if (fails || (failsPosts && type === 'post')) this.#agenda.after(NETWORK_MS, () => respond(500));
+    else if (!needsWorker) this.#agenda.after(NETWORK_MS + workMs, () => respond(status));
+    else {
+      this.#backlog.push({ workMs, done: () => respond(status) });
+      this.#work();
+    }
   }
 
-  check(bypassesWorkers: boolean, done: () => void): void {
-    if (bypassesWorkers) this.#agenda.after(NETWORK_MS, done);
-    else this.#enqueue(this.checkMs, done);
+  /** Empties the caches, which each further request helps to fill. */
+  restart(): void {
+    this.#servedCount = 0;
   }
 
-  /** Stops all work for a moment, as a garbage collection does. */
+  /** Stops the workers for a moment, as a garbage collection does. */
   pause(forMs: number): void {
-    this.hangs = true;
+    this.faults.hangs = true;
     this.#agenda.after(forMs, () => this.recover());
   }
 
   recover(): void {
-    Object.assign(this, { slowdown: 1, hangs: false, failingRatio: 0, checkMs: 0 });
+    Object.assign(this.faults, HEALTHY);
     for (const finish of this.#hung.splice(0)) finish();
     this.#work();
   }
 
-  #enqueue(workMs: number, done: () => void): void {
-    this.#backlog.push({ workMs, done });
-    this.#work();
-  }
-
   #work(): void {
-    while (!this.hangs && this.#busyCount < this.#workersCount) {
+    while (!this.faults.hangs && this.#busyCount < this.#workersCount) {
       const job = this.#backlog.shift();
       if (job === undefined) return;
       this.#busyCount++;
       const finish = (): void => {
-        if (this.hangs) return void this.#hung.push(finish);
+        if (this.faults.hangs) return void this.#hung.push(finish);
         this.#busyCount--;
         this.#agenda.after(NETWORK_MS, job.done);
         this.#work();
       };
-      this.#agenda.after(job.workMs * this.slowdown, finish);
+      const coldSlowdown = 1 + (COLD_SLOWDOWN - 1) * Math.max(0, 1 - this.#servedCount++ / WARM_COUNT);
+      this.#agenda.after(job.workMs * this.#slowdown * this.faults.slowdown * coldSlowdown, finish);
     }
   }
 }

@@ -1,250 +1,248 @@
 /**
- * A discrete-event simulation of a bad minute in an adaptive pool, with the real policy of the proxy threads and of the
- * control thread. Arrivals are Poisson, and service times exponential. No backend is ever marked down.
+ * A discrete-event simulation of a bad minute of a site. Arrivals are Poisson, and depend only on the seed, so a run with
+ * an adaptive pool and one with a plain pool get the same requests.
  */
-import { PoolPressure, Watcher, WATCHER_TICK_MS } from '@flotilla/controlplane/testing';
-import { adaptiveSpec, backendSpec, ModelThread, poolSpec, seededRandom } from '@flotilla/dataplane/testing';
-import {
-  allocateConditions,
-  allocateQuotas,
-  openQuotas,
-  type BackendEvent,
-  ConditionTable,
-  type PoolSpec,
-  sharedClockMs,
-} from '@flotilla/shared';
+import { seededRandom } from '@flotilla/dataplane/testing';
+import type { BackendEvent } from '@flotilla/shared';
 import { Agenda } from '../agenda.ts';
-import { type Incident, type Setup, USUAL_SETUP } from './incidents.ts';
-import { Server } from './server.ts';
+import { SimulatedCluster } from './cluster.ts';
+import type { Incident } from './incidents.ts';
+import { type Job, Server } from './server.ts';
+import { REQUEST_TYPES, type RequestType, type Site } from './site.ts';
 
-const THREAD_TICK_MS = 20;
-const CHECK_INTERVAL_MS = 5_000;
-const CHECK_TIMEOUT_MS = 60_000;
+const [BEGIN_MS, END_MS, STOP_MS] = [30_000, 50_000, 60_000];
+const VISITORS_COUNT = 200;
+const POLL_MS = 12_000;
+const SOCKET_MS = 20_000;
+const HANG_MS = 10_000;
+const PATIENT_MS = 30_000;
 const PAUSE_GAP_MAX_MS = 2_000;
-const CLIENTS_COUNT = 200;
-/** The phases around the incident last this many service times, but at least as long as with 200 ms. */
-const PHASES = { before: 50, after: 60 };
+
+/** What the requests of one class of innocent clients have got, from the beginning of the incident. */
+export interface Tally {
+  count: number;
+  lostCount: number;
+  /** The time that responses took beyond their own work. A lost request counts with its whole timeout. */
+  delayMs: number;
+}
 
 export interface Result {
+  /** By type of request, and by `office`, `home` and `new` for the kind of visitor. */
+  readonly tallies: Record<string, Tally>;
   /** The lost requests, as a percentage of those that were sent during the incident. */
-  lostPercent: number;
-  /** For how long after the incident 5 of 20 consecutive requests were lost, or waited longer than two service times. */
-  recoveryMs: number;
-  /** The requests that each backend has received. */
+  readonly lostPercent: number;
+  /** The requests that have reached a second server, and those that have left the server of their session. */
+  readonly repeatedCount: number;
+  readonly movedCount: number;
+  /** The requests that each server has received. */
   readonly counts: readonly number[];
-  readonly events: BackendEvent['event'][];
-  checksCount: number;
-  repeatedUnsafeCount: number;
+  readonly events: readonly BackendEvent[];
 }
 
-interface Demand {
-  readonly client: number;
+interface Visitor {
+  readonly connection: number;
+  readonly address: string;
+  readonly group: string;
+  cookie: string;
+  /** The server that has the visitor's login. */
+  slot?: number;
+}
+
+interface Demand extends Job {
   readonly path: string;
-  readonly workMs: number;
-  readonly isSafe: boolean;
   readonly timeoutMs: number;
-  readonly fails?: boolean;
 }
 
-export function simulate(incident: Incident, options: Partial<Setup> = {}): Result {
-  return new Simulation(incident, { ...USUAL_SETUP, ...options, ...incident.setup }).run();
-}
+export const simulate = (site: Site, incident: Incident, seed: number): Result =>
+  new Simulation(site, incident, seed).run();
 
 class Simulation {
   readonly #agenda = new Agenda();
+  readonly #site: Site;
   readonly #incident: Incident;
-  readonly #setup: Setup;
+  readonly #seed: number;
   readonly #servers: Server[];
-  readonly #threads: ModelThread[][];
-  readonly #result: Result;
-  /** The requests that were sent after the incident. */
-  readonly #aftermath: { readonly atMs: number; readonly waitedMs: number }[] = [];
-  readonly #beginMs: number;
-  readonly #endMs: number;
-  readonly #unitMs: number;
+  readonly #cluster: SimulatedCluster;
+  readonly #visitors: Visitor[];
+  readonly #tallies: Record<string, Tally> = {};
+  readonly #counts: number[];
+  readonly #totals = { duringCount: 0, lostCount: 0, repeatedCount: 0, movedCount: 0 };
 
-  constructor(incident: Incident, setup: Setup) {
-    this.#incident = incident;
-    this.#setup = setup;
-    this.#unitMs = Math.max(setup.serviceMs, USUAL_SETUP.serviceMs);
-    this.#beginMs = PHASES.before * this.#unitMs;
-    this.#endMs = this.#beginMs + setup.duringUnits * this.#unitMs;
-    this.#servers = Array.from({ length: setup.backends }, () => new Server(this.#agenda, setup.workers));
-    const counts = this.#servers.map(() => 0);
-    this.#result = { lostPercent: 0, recoveryMs: 0, counts, events: [], checksCount: 0, repeatedUnsafeCount: 0 };
-    const backends = this.#servers.map((_, slot) => backendSpec(`b${slot}`, { slot }));
-    const pool = poolSpec('app', { ...adaptiveSpec(), backends, ...setup.pool });
-    this.#threads = Array.from({ length: setup.nodes }, (_, node) => this.#startNode(pool, node));
+  constructor(site: Site, incident: Incident, seed: number) {
+    [this.#site, this.#incident, this.#seed] = [site, incident, seed];
+    this.#servers = site.servers.map(
+      ({ workers, slowdown }) => new Server(this.#agenda, site.isAsync ? Infinity : workers, slowdown),
+    );
+    this.#counts = this.#servers.map(() => 0);
+    this.#cluster = new SimulatedCluster(this.#agenda, site, seed);
+    this.#visitors = Array.from({ length: VISITORS_COUNT }, (_, number) =>
+      number < site.officeRatio * VISITORS_COUNT ? visitor(number, 'office', '10.2.0.1') : visitor(number, 'home'),
+    );
   }
 
   run(): Result {
+    const agenda = this.#agenda;
+    agenda.at(BEGIN_MS, () => this.#begin());
+    agenda.at(END_MS, () => this.#servers.forEach((server) => server.recover()));
+    this.#scheduleVisits();
+    agenda.runUntil(STOP_MS + PATIENT_MS + HANG_MS);
+    const { lostCount, duringCount, repeatedCount, movedCount } = this.#totals;
+    const [tallies, counts, events] = [this.#tallies, this.#counts, this.#cluster.events];
+    return { tallies, lostPercent: (100 * lostCount) / duringCount, repeatedCount, movedCount, counts, events };
+  }
+
+  get #isDuring(): boolean {
+    return this.#agenda.nowMs >= BEGIN_MS && this.#agenda.nowMs < END_MS;
+  }
+
+  /** How many pages all workers can serve per millisecond. */
+  get #pagesPerMs(): number {
+    const { servers, pageMs } = this.#site;
+    return servers.reduce((sum, { workers, slowdown }) => sum + workers / slowdown, 0) / pageMs;
+  }
+
+  #begin(): void {
+    const { faults, restarts, pauseMs, repeatedPauseMs, flood, batchCount = 0 } = this.#incident;
     const [victim] = this.#servers as [Server];
-    const agenda = this.#agenda;
-    agenda.at(this.#beginMs, () => this.#incident.begin?.(victim, this.#servers, this.#setup));
-    agenda.at(this.#endMs, () => this.#servers.forEach((server) => server.recover()));
-    const counts = this.#scheduleArrivals();
-    this.#scheduleFlood();
-    this.#schedulePauses();
-    agenda.runUntil(this.#endMs + PHASES.after * this.#unitMs + this.#timeoutMs * 2);
-    this.#result.lostPercent = (100 * counts.lost) / counts.during;
-    this.#result.recoveryMs = this.#recoveryMs();
-    return this.#result;
+    const random = seededRandom(~this.#seed);
+    Object.assign(victim.faults, faults);
+    if (pauseMs !== undefined) victim.pause(pauseMs);
+    if (restarts === true) {
+      victim.restart();
+      this.#cluster.noteStart();
+    }
+    if (repeatedPauseMs !== undefined)
+      for (const server of this.#servers)
+        for (let atMs = BEGIN_MS; atMs < END_MS; atMs += repeatedPauseMs + random() * PAUSE_GAP_MAX_MS)
+          this.#agenda.at(atMs, () => server.pause(repeatedPauseMs));
+    for (let id = 0; id < batchCount; id++)
+      this.#visit(visitor(id, 'batch', '10.3.0.1'), { ...this.#demand('page', id, random), timeoutMs: PATIENT_MS });
+    if (flood === 'client' || flood === 'path') this.#keepConnections(flood);
+    else if (flood !== undefined) this.#crawl(flood === 'spread', random, 0);
   }
 
-  #recoveryMs(): number {
-    const requests = this.#aftermath.toSorted((a, b) => a.atMs - b.atMs);
-    const isAbnormal = ({ waitedMs }: { waitedMs: number }): boolean => waitedMs > 2 * this.#unitMs;
-    const last = requests.findLast(
-      (request, at) =>
-        isAbnormal(request) && requests.slice(Math.max(0, at - 19), at + 1).filter(isAbnormal).length >= 5,
-    );
-    return (last?.atMs ?? this.#endMs) - this.#endMs;
-  }
-
-  get #timeoutMs(): number {
-    return this.#setup.timeoutUnits * this.#unitMs;
-  }
-
-  get #capacityPerMs(): number {
-    const { backends, workers, serviceMs } = this.#setup;
-    return (backends * (workers < Infinity ? workers : USUAL_SETUP.workers)) / serviceMs;
-  }
-
-  #startNode(pool: PoolSpec, node: number): ModelThread[] {
-    const agenda = this.#agenda;
-    const random = seededRandom(this.#setup.seed * 100 + node);
-    const table = new ConditionTable(allocateConditions(pool.backends.length));
-    const inFlight = new Int32Array(pool.backends.length);
-    const pressure = new PoolPressure();
-    const backends = pool.backends.map((backend) => ({ ...backend, pool: pool.name, pressure }));
-    const check = (slot: number, done: () => void): void => this.#servers[slot]?.check(this.#setup.checksBypass, done);
-    const watcher = new Watcher({
-      table,
-      inFlight,
-      nowMs: () => sharedClockMs(agenda.nowMs),
-      onOverload() {},
-      check: ({ slot }, done) => {
-        let isOver = false;
-        const end = (how: 'responded' | 'timeout'): void => {
-          if (!isOver) done(how);
-          isOver = true;
-        };
-        this.#result.checksCount++;
-        check(slot, () => end('responded'));
-        agenda.after(CHECK_TIMEOUT_MS, () => end('timeout'));
-        return () => (isOver = true);
-      },
-    });
-    agenda.every(WATCHER_TICK_MS, () => watcher.tick());
-    for (const backend of backends)
-      agenda.every(CHECK_INTERVAL_MS, () => {
-        const sentMs = agenda.nowMs;
-        check(backend.slot, () => watcher.noteScheduledCheck(backend, agenda.nowMs - sentMs));
-      });
-    const report = (event: BackendEvent): void => {
-      const backend = backends.find(({ id }) => id === event.backend);
-      if (event.event !== 'strained') this.#result.events.push(event.event);
-      else if (backend !== undefined) agenda.after(1, () => watcher.watch(backend));
-    };
-    const quotas = openQuotas(allocateQuotas());
-    const onRelease = (): void => threads.forEach((thread) => thread.serve());
-    const threads: ModelThread[] = Array.from({ length: this.#setup.threads }, () => {
-      const thread = new ModelThread({
-        pool,
-        inFlight,
-        table,
-        quotas,
-        onRelease,
-        nowMs: () => agenda.nowMs,
-        random,
-        report,
-      });
-      agenda.after(random() * THREAD_TICK_MS, () => agenda.every(THREAD_TICK_MS, () => thread.tick()));
-      return thread;
-    });
-    return threads;
-  }
-
-  #scheduleArrivals(): { lost: number; during: number } {
-    const { seed, load, serviceMs } = this.#setup;
+  #scheduleVisits(): void {
+    const { mix, load } = this.#site;
     const incident = this.#incident;
-    const random = seededRandom(seed);
-    const counts = { lost: 0, during: 0 };
+    const random = seededRandom(this.#seed);
+    const weights = Object.entries(mix) as [RequestType, number][];
+    const total = weights.reduce((sum, [, weight]) => sum + weight, 0);
+    const meanRatio = weights.reduce((sum, [type, weight]) => sum + weight * REQUEST_TYPES[type].workRatio, 0) / total;
     const arrive = (id: number): void => {
-      const atMs = this.#agenda.nowMs;
-      const isDuring = atMs >= this.#beginMs && atMs < this.#endMs;
-      const [client, kind, isSafe] = [Math.floor(random() * CLIENTS_COUNT), random(), random() >= 0.2];
-      const section = kind < 0.1 ? 'reports' : kind < 0.7 ? 'items' : 'cart';
-      const reports =
-        (isDuring || incident.areReportsUsual === true) && section === 'reports' ? incident.reports : undefined;
-      const usualMs = (isDuring ? (incident.addedUnits ?? 0) * serviceMs : 0) - Math.log(1 - random()) * serviceMs;
-      const workMs = reports === 'hang' || reports === 'poll' ? (incident.reportUnits ?? 50) * this.#unitMs : usualMs;
-      const isLeft = reports === 'poll' && incident.arePollsLeft === true && id % 2 === 0;
-      const isPatient = reports === 'poll' || (reports === 'hang' && incident.areSomePatient === true && id % 20 === 0);
-      const timeoutMs = isLeft ? workMs / 2 : this.#timeoutMs + (isPatient ? workMs : 0);
-      const name = this.#setup.hasSlugs ? `${id}`.replace(/\d/g, (digit) => 'abcdefghij'.charAt(Number(digit))) : id;
-      const isCounted = atMs >= this.#beginMs - this.#timeoutMs && reports !== 'hang' && reports !== 'fail' && !isLeft;
-      if (isCounted && isDuring) counts.during++;
-      const demand = { client, path: `/${section}/${name}`, workMs, isSafe, timeoutMs, fails: reports === 'fail' };
-      this.#request(demand, (isServed) => {
-        if (isCounted && !isServed) counts.lost++;
-        if (atMs >= this.#endMs)
-          this.#aftermath.push({ atMs, waitedMs: isServed ? this.#agenda.nowMs - atMs - workMs : Infinity });
-      });
-      const pauseMs = -Math.log(1 - random()) / (this.#capacityPerMs * ((isDuring && incident.load) || load));
-      if (atMs < this.#endMs + PHASES.after * this.#unitMs) this.#agenda.after(pauseMs, () => arrive(id + 1));
+      const currentLoad = (this.#isDuring && incident.load) || load;
+      let rest = random() * total;
+      const [type] = weights.find(([, weight]) => (rest -= weight) < 0) as [RequestType, number];
+      const isNew = random() > load / currentLoad && incident.areVisitorsNew === true;
+      const known = this.#visitors[Math.floor(random() * VISITORS_COUNT)] as Visitor;
+      this.#visit(isNew ? visitor(VISITORS_COUNT + id, 'new') : known, this.#demand(type, id, random));
+      const pauseMs = (-Math.log(1 - random()) * meanRatio) / (this.#pagesPerMs * currentLoad);
+      if (this.#agenda.nowMs < STOP_MS) this.#agenda.after(pauseMs, () => arrive(id + 1));
     };
     this.#agenda.after(1, () => arrive(0));
-    return counts;
   }
 
-  #schedulePauses(): void {
-    const { pauseMs } = this.#incident;
-    if (pauseMs === undefined) return;
-    const random = seededRandom(~this.#setup.seed);
-    for (const server of this.#servers)
-      for (let atMs = this.#beginMs; atMs < this.#endMs; atMs += pauseMs + random() * PAUSE_GAP_MAX_MS)
-        this.#agenda.at(atMs, () => server.pause(pauseMs));
+  #demand(type: RequestType, id: number, random: () => number): Demand {
+    const { pageMs, spread, timeoutMs, assetsBypass } = this.#site;
+    const { addedMs = 0, isGradual, reports } = this.#isDuring ? this.#incident : {};
+    const [exponential, angle] = [-Math.log(1 - random()), 2 * Math.PI * random()];
+    const normal = Math.sqrt(2 * exponential) * Math.cos(angle);
+    const chance = spread === null ? exponential : Math.exp(spread * normal - spread ** 2 / 2);
+    const isFile = type === 'asset' || type === 'missing';
+    const progress = isGradual === true ? (2 * (this.#agenda.nowMs - BEGIN_MS)) / (END_MS - BEGIN_MS) : 1;
+    const demand = {
+      type,
+      path: REQUEST_TYPES[type].path(id),
+      workMs: pageMs * REQUEST_TYPES[type].workRatio * chance + (isFile ? 0 : addedMs * Math.min(1, progress)),
+      needsWorker: type !== 'poll' && type !== 'socket' && !(isFile && assetsBypass),
+      status: type === 'missing' ? 404 : type === 'socket' ? 101 : 200,
+      timeoutMs: type === 'export' ? PATIENT_MS : timeoutMs,
+    };
+    if (type === 'poll')
+      return { ...demand, workMs: POLL_MS, timeoutMs: id % 3 === 0 ? POLL_MS * random() : POLL_MS + timeoutMs };
+    if (type !== 'report' || reports === undefined) return demand;
+    if (reports === 'fail') return { ...demand, status: 500 };
+    return { ...demand, workMs: HANG_MS, timeoutMs: reports === 'slow' ? PATIENT_MS : timeoutMs };
   }
 
-  /** A flood keeps more requests open than the pool can serve within the timeout of the other clients. */
-  #scheduleFlood(): void {
-    const { flood } = this.#incident;
-    const count = flood === undefined ? 0 : Math.ceil(this.#capacityPerMs * this.#timeoutMs * 1.25);
+  /** Sends the request of an innocent client, and counts it unless no balancer could have served it. */
+  #visit(client: Visitor, demand: Demand): void {
+    const { type, workMs, timeoutMs, status } = demand;
+    const sentMs = this.#agenda.nowMs;
+    const isHopeless = status === 500 || (workMs >= timeoutMs && (type === 'poll' || workMs === HANG_MS));
+    if (isHopeless || sentMs < BEGIN_MS - this.#site.timeoutMs) return this.#request(client, demand, () => {});
+    if (this.#isDuring) this.#totals.duringCount++;
+    this.#request(client, demand, (isServed) => {
+      if (!isServed) this.#totals.lostCount++;
+      for (const name of [type, client.group]) {
+        const tally = (this.#tallies[name] ??= { count: 0, lostCount: 0, delayMs: 0 });
+        tally.count++;
+        tally.lostCount += Number(!isServed);
+        tally.delayMs += isServed ? Math.max(0, this.#agenda.nowMs - sentMs - workMs) : this.#site.timeoutMs;
+      }
+    });
+  }
+
+  #floodDemand(path: string, workMs: number, timeoutMs: number): Demand {
+    return { type: 'page', path, workMs, needsWorker: true, status: 200, timeoutMs };
+  }
+
+  /** Keeps more requests open than the pool can serve in three seconds. */
+  #keepConnections(flood: 'client' | 'path'): void {
+    const count = Math.ceil(this.#pagesPerMs * 3_750);
+    const demand = this.#floodDemand(flood === 'client' ? '/items/1' : '/search', this.#site.pageMs, HANG_MS);
     const repeat = (connection: number): void => {
-      const source = flood === 'client' ? { client: -1, path: '/items/1' } : { client: connection, path: '/search' };
-      const demand = { ...source, workMs: this.#setup.serviceMs, isSafe: true, timeoutMs: this.#timeoutMs * 3.3 };
-      if (this.#agenda.nowMs < this.#endMs) this.#request(demand, () => repeat(connection), connection);
+      const client = visitor(connection, 'flood', flood === 'client' ? '10.9.9.9' : undefined);
+      if (this.#isDuring) this.#request(client, demand, () => repeat(connection));
     };
     for (let connection = 0; connection < count; connection++)
-      this.#agenda.at(this.#beginMs + connection * Math.min(1, 300 / count), () => repeat(connection));
+      this.#agenda.after(connection * Math.min(1, 300 / count), () => repeat(connection));
   }
 
-  #request(demand: Demand, done: (isServed: boolean) => void, connection = demand.client): void {
-    const { client, path, isSafe, workMs, timeoutMs, fails = false } = demand;
-    const { nodes, threads } = this.#setup;
-    const thread = this.#threads[connection % nodes]?.[Math.floor(connection / nodes) % threads] as ModelThread;
-    const counts = this.#result.counts as number[];
-    let [sentCount, isOver] = [0, false];
+  /** Asks for a third more than the workers can do, each time from another address. */
+  #crawl(isExpensive: boolean, random: () => number, id: number): void {
+    const workRatio = isExpensive ? 5 : 1;
+    const path = isExpensive ? `/${['blame', 'commit', 'diff'][id % 3]}/${id}/history` : `/items/${id}`;
+    const demand = this.#floodDemand(path, workRatio * this.#site.pageMs, PATIENT_MS);
+    this.#request(visitor(1_000 + Math.floor(random() * 3_000), 'flood'), demand, () => {});
+    const pauseMs = (-Math.log(1 - random()) * workRatio) / (this.#pagesPerMs * 1.33);
+    if (this.#isDuring) this.#agenda.after(pauseMs, () => this.#crawl(isExpensive, random, id + 1));
+  }
+
+  #request(client: Visitor, demand: Demand, done: (isServed: boolean) => void): void {
+    const { type, path, timeoutMs } = demand;
+    const hasSession = client.cookie !== '';
+    let [sentCount, lastSlot, isOver] = [0, 0, false];
     const finish = (isServed: boolean): void => {
       if (!isOver) this.#agenda.after(0, () => done(isServed));
       isOver = true;
     };
-    const leave = thread.request({
-      clientIp: `10.0.0.${client}`,
+    const request = {
+      clientIp: client.address,
       host: 'shop.example',
+      method: REQUEST_TYPES[type].method,
       path,
-      isSafe,
-      send: (slot, respond) => {
-        counts[slot] = (counts[slot] as number) + 1;
-        if (++sentCount > 1 && !isSafe) this.#result.repeatedUnsafeCount++;
-        this.#servers[slot]?.serve(workMs, (status) => respond(fails ? 500 : status));
+      cookie: client.cookie,
+      openMs: type === 'socket' ? SOCKET_MS : 0,
+      send: (slot: number, respond: (status: number) => void) => {
+        this.#counts[(lastSlot = slot)]!++;
+        if (++sentCount > 1) this.#totals.repeatedCount++;
+        if (hasSession && slot !== client.slot) this.#totals.movedCount++;
+        this.#servers[slot]?.serve(demand, respond);
       },
-      done: (status) => finish(status === 200),
-    });
+      done(status: number) {
+        if (client.cookie === '' && !isOver) [client.cookie, client.slot] = [request.cookie, lastSlot];
+        finish(status === demand.status);
+      },
+    };
+    const leave = this.#cluster.request(client.connection, request);
     this.#agenda.after(timeoutMs, () => {
-      if (!isOver) leave();
+      const wasOver = isOver;
       finish(false);
+      if (!wasOver) leave();
     });
   }
+}
+
+function visitor(connection: number, group: string, address = `10.1.${connection >> 8}.${connection & 255}`): Visitor {
+  return { connection, address, group, cookie: '' };
 }

@@ -15,5 +15,7 @@ export function describeRequest({ node, time, access }: FailedRequest): string {
   const status = access.status === 0 ? (access.method === undefined ? text('protocol') : '-') : text('status');
   const request = `${text('method')} ${text('host')}${text('target')}`.trim() || text('serverName') || text('listener');
   const id = text('responseRequestId') || text('clientRequestId') || text('requestId');
-  return `${colors.dim(time)} ${node} ${text('client')} ${request} ${[colors.bold(status), ...ending].join(' ')} ${backend} ${text('durationMs')} ms ${colors.dim(id)}`;
+  const queuedFor = typeof access.queueMs === 'number' ? ` ${access.queueMs} ms` : '';
+  const wait = access.queueReason === undefined ? '' : ` (queued${queuedFor}: ${text('queueReason')})`;
+  return `${colors.dim(time)} ${node} ${text('client')} ${request} ${[colors.bold(status), ...ending].join(' ')} ${backend} ${text('durationMs')} ms${wait} ${colors.dim(id)}`;
 }

@@ -14,8 +14,6 @@ export * from '../features/docker/testing/containers.ts';
 export * from '../features/docker/testing/engine-server.ts';
 export { sharedKeys } from '../features/load/backend-keys.ts';
 export { LoadExchange } from '../features/load/exchange.ts';
-export { PoolPressure } from '../features/overload/gauge.ts';
-export { TICK_MS as WATCHER_TICK_MS, Watcher } from '../features/overload/watcher.ts';
 export { endpointsOf as dnsEndpoints } from '../features/steering/dns/endpoints.ts';
 export { kernelServices } from '../features/steering/kernel-services.ts';
 export { compileRouting } from '../state-machine/index.ts';

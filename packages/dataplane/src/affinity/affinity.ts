@@ -280,7 +280,7 @@ export class Affinity {
     const tried = pick.tried.some(({ runtime }) => runtime.key === pinned.runtime.key);
     if (strict) return { backend: tried ? null : pinned, keepsPin: true };
     const isSuspect = pinned.runtime.locallyDown || pinned.runtime.suspectUntilMs > this.#clock.nowMs();
-    if (!tried && !isSuspect && pick.steering?.leaves(pinned) !== true) return { backend: pinned, keepsPin: true };
+    if (!tried && !isSuspect) return { backend: pinned, keepsPin: true };
     return { backend: another() ?? (tried ? null : pinned), keepsPin: true };
   }
 }

@@ -41,16 +41,12 @@ test('marks a pool as adaptive only for HTTP requests', () => {
 });
 
 test.each([
-  [{}, 0, 'round-robin', 'avoids a backend that serves worse; in an overload, requests wait'],
-  [{ protocol: 'tcp' }, 0, 'round-robin', 'an overload is not detected'],
-  [{ port: 1 }, 0, 'round-robin', 'an overload is not detected'],
-  [{ protocol: 'tcp' }, 4, 'round-robin', 'above maxConnections'],
-  [{}, 0, 'rendezvous', 'only if that one serves nothing'],
-] as const)('says what an adaptive pool does with the check %j, limit %i and %s', (check, limit, algorithm, text) => {
-  const defaults = poolSpec('app');
-  const health = { ...defaults.health, protocol: 'http' as const, ...check };
-  const upstream = { ...defaults.upstream, maxConnections: limit };
-  const snapshot = snapshotWith({ adaptive: true, algorithm, health, upstream });
+  [0, 'round-robin', 'avoids a backend that serves worse; in an overload, requests wait'],
+  [4, 'round-robin', 'above maxConnections'],
+  [0, 'rendezvous', 'stays with its backend'],
+] as const)('says what an adaptive pool does with the limit %i and %s', (limit, algorithm, text) => {
+  const upstream = { ...poolSpec('app').upstream, maxConnections: limit };
+  const snapshot = snapshotWith({ adaptive: true, algorithm, upstream });
   expect(explain(snapshot, request)!.pools[0]!.adaptive).toContain(text);
 });
 

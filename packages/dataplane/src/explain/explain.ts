@@ -7,7 +7,6 @@
  */
 import {
   type BackendCandidate,
-  checkSharesBacklog,
   exclusionReason,
   type ExplainRequest,
   filterName,
@@ -103,24 +102,23 @@ function explainPool(pool: BackendPool, splitRatio: number, input: DecisionInput
   const open = fallback === 'all' ? '; all backends are down, and failOpen is set' : '';
   const decided = decide(pool, input);
   const isAdaptive = spec.adaptive === true && input.isHttp;
-  const adaptive = isAdaptive && { adaptive: `${avoidanceText(spec, decided)}; ${overloadText(spec)}` };
+  const adaptive = isAdaptive && { adaptive: `${avoidanceText(decided)}; ${overloadText(spec)}` };
   const common = { pool: spec.name, splitRatio, algorithm: spec.algorithm, ...adaptive, candidates };
   return { ...common, ...decided, why: decided.why + open };
 }
 
 type Decision = Pick<PoolExplanation, 'key' | 'pin' | 'choice' | 'deterministic' | 'why'>;
 
-function avoidanceText({ affinity }: PoolSpec, { choice, pin }: Decision): string {
-  if (choice === null) return 'each node avoids a backend that serves worse';
-  if (choice === pin && affinity?.strict === true) return 'this session stays even if its backend is avoided';
-  return 'this request goes to another backend only if that one serves nothing';
+function avoidanceText({ choice }: Decision): string {
+  return choice === null
+    ? 'each node avoids a backend that serves worse'
+    : 'this request stays with its backend even if that one is avoided';
 }
 
-function overloadText({ upstream, health, backends }: PoolSpec): string {
-  if (upstream.maxConnections > 0) return 'requests above maxConnections wait in a fair queue';
-  if (backends.every((backend) => checkSharesBacklog(health, backend)))
-    return 'in an overload, requests wait in a fair queue';
-  return 'an overload is not detected without an HTTP or gRPC check on the port of the traffic';
+function overloadText({ upstream }: PoolSpec): string {
+  return upstream.maxConnections > 0
+    ? 'requests above maxConnections wait in a fair queue'
+    : 'in an overload, requests wait in a fair queue';
 }
 
 function decide(pool: BackendPool, input: DecisionInput): Decision {

@@ -1,24 +1,26 @@
 /** Tests how requests wait at the limits of an adaptive pool, and in which order they are served. */
-import { CONDITION } from '@flotilla/shared';
 import { describe, expect, test } from 'vitest';
 import { AdaptiveSite, type SiteOptions, until } from '../testing/adaptive-site.ts';
 import { rawClient, type RawPeer } from '../testing/raw-tcp.ts';
-import type { Call } from '../testing/scripted-peers.ts';
+import type { Call, Result } from '../testing/scripted-peers.ts';
 import { affinitySpec } from '../testing/snapshots.ts';
 import type { PoolQueue } from '../upstream/pool-queue.ts';
 import { queueLengths } from '../upstream/queue-lengths.ts';
 import type { Exchange } from './exchange.ts';
 
-const LEASE_MS = 1_500;
+const BACKLOG_MS = 1_500;
 const HASHED = { algorithm: 'rendezvous', hash: { on: 'header', name: 'x-key' } } as const;
 
-/** Starts a site whose only backend has a limit of one request, and has that request. */
-async function fullSite(options: SiteOptions = {}, leaseMs?: number) {
+/** Starts a site with a backlog, whose first backend has reached its limit of two requests. */
+async function fullSite(options: SiteOptions = {}, backlogMs?: number) {
   const site = await AdaptiveSite.start({ count: 1, ...options });
-  site.serve = (arrival) => arrival.path.startsWith('/hold') || arrival.respond();
-  site.limit(1, leaseMs);
+  site.serve = (arrival) => arrival.path.startsWith('/hold') || site.render(arrival);
+  site.beginBacklog(backlogMs);
+  await site.open({ path: '/hold' });
   return { site, blocker: (await site.open({ path: '/hold' })).arrival };
 }
+
+const paths = (site: AdaptiveSite): string[] => site.arrivals.slice(2).map(({ path }) => path);
 
 test.each([
   ['http1', 'http1'],
@@ -33,36 +35,87 @@ test.each([
   const pending = [];
   for (const call of calls) pending.push(await site.enqueue(call));
   site.pass(10_000);
-  expect([site.waitingCount, site.inFlightCount]).toEqual([3, 1]);
+  expect([site.waitingCount, site.inFlightCount]).toEqual([3, 2]);
   blocker.respond();
   for (const { result } of pending) expect((await result).status).toBe(200);
-  const arrived = site.arrivals.slice(1).map(({ path, body }) => [path, body.length]);
-  expect(arrived).toEqual(calls.map(({ path, body = '' }) => [path, body.length]));
-  expect(site.inFlightCount).toBe(0);
+  const arrived = Object.fromEntries(site.arrivals.slice(2).map(({ path, body }) => [path, body.length]));
+  expect(arrived).toEqual(Object.fromEntries(calls.map(({ path, body = '' }) => [path, body.length])));
+  expect(site.inFlightCount).toBe(1);
+  expect(site.proxy.accessLines.map((line) => line['queueReason'])).toEqual([
+    undefined,
+    ...calls.map(() => 'heavy-client'),
+  ]);
 });
 
 test.each<[string, (site: AdaptiveSite) => void]>([
-  ['the lease ends', (site) => site.pass(LEASE_MS)],
+  ['the backlog ends', (site) => site.pass(BACKLOG_MS)],
   ['the control thread restarts', (site) => site.replaceConditions()],
-  ['the limit rises', (site) => site.limit(4)],
+  ['the limit rises', (site) => site.setLimit(5)],
   ['the pool ceases to be adaptive', (site) => site.proxy.replace(site.snapshot({ pool: { adaptive: false } }))],
-  ['the pool gets maxConnections', (site) => site.proxy.replace(site.snapshot({ upstream: { maxConnections: 4 } }))],
+  ['the pool gets maxConnections', (site) => site.proxy.replace(site.snapshot({ upstream: { maxConnections: 5 } }))],
 ])('all waiting requests are sent when %s', async (_name, change) => {
-  const { site } = await fullSite({}, LEASE_MS);
+  const { site } = await fullSite({}, BACKLOG_MS);
   for (let count = 0; count < 3; count++) await site.enqueue({ path: '/hold' });
   change(site);
   site.pass(100);
-  expect([site.waitingCount, site.inFlightCount]).toEqual([0, 4]);
-  await site.arrival(3);
+  expect([site.waitingCount, site.inFlightCount]).toEqual([0, 5]);
+  await site.arrival(4);
 });
 
-test('a request that has waited exceeds the limit by as much as the control thread allows', async () => {
-  const { site } = await fullSite();
-  site.record('b1').set(CONDITION.excessCount, 2);
-  for (let count = 0; count < 3; count++) await site.enqueue({ path: '/hold' });
-  site.pass(1_000);
-  expect([site.waitingCount, site.inFlightCount]).toEqual([1, 3]);
+test.each<[string, Call]>([
+  ['an asset', { path: '/static/app.js' }],
+  ['a long poll', { path: '/api/poll' }],
+  ['an event stream', { path: '/events', headers: { accept: 'text/event-stream' } }],
+])('%s passes the queue, because it may need no worker', async (_name, call) => {
+  const site = await AdaptiveSite.start({ count: 1 });
+  site.serve = (arrival) => {
+    if (arrival.path === '/api/poll') site.pass(25_000);
+    if (arrival.path !== '/hold') arrival.respond();
+  };
+  await site.callMany(2, (index) => ({ path: index === 0 ? '/static/app.js' : '/api/poll' }));
+  site.beginBacklog();
+  for (let count = 0; count < 2; count++) await site.open({ path: '/hold' });
+  await site.enqueue({ path: '/hold' });
+  site.serve = () => {};
+  expect([(await site.open(call)).arrival.path, site.waitingCount]).toEqual([call.path, 1]);
 });
+
+test('holds no request while the backend serves in time, however many are open and whoever sends them', async () => {
+  const site = await AdaptiveSite.start({ count: 1 });
+  site.serve = (arrival) => site.render(arrival);
+  await site.callMany(60, (index) => ({ client: `10.0.0.${index}` }));
+  site.serve = (arrival) => arrival.path === '/' && site.render(arrival);
+  for (let round = 0; round < 40; round++) {
+    await site.open({ path: '/first-poll', client: '10.9.9.9' });
+    await site.call().result;
+  }
+  expect([site.inFlightCount, site.hasBacklog, site.proxy.backendEvents]).toEqual([40, false, []]);
+});
+
+test.each([
+  [true, 1, 'hanging-path'],
+  [false, 0, undefined],
+])(
+  'with reserveWorkers %s, %i request waits for a path that hangs',
+  async (reserveWorkers, waitingCount, queueReason) => {
+    const site = await AdaptiveSite.start({ count: 1, pool: { reserveWorkers } });
+    site.serve = (arrival) => site.render(arrival);
+    await site.callMany(8, (index) => ({ path: index % 2 === 0 ? '/' : '/report' }));
+    site.serve = (arrival) => arrival.path === '/' && site.render(arrival);
+    const stuck = await site.open({ path: '/report' });
+    await site.callMany(15);
+    const next = site.call({ path: '/report' });
+    await until('the request', () => site.waitingCount + site.inFlightCount === 2);
+    expect([site.waitingCount, (await site.call().result).status]).toEqual([waitingCount, 200]);
+    site.serve = (arrival) => arrival.respond();
+    stuck.arrival.respond();
+    await stuck.result;
+    site.passUntil('the end of the wait', () => site.waitingCount === 0);
+    for (const arrival of site.arrivals) if (arrival.isOpen) arrival.respond();
+    await next.result;
+    expect(site.proxy.accessLines.at(-1)?.['queueReason']).toBe(queueReason);
+  },
+);
 
 test('a waiting request gets 503 if its pool loses all backends', async () => {
   const { site } = await fullSite();
@@ -73,18 +126,25 @@ test('a waiting request gets 503 if its pool loses all backends', async () => {
 });
 
 test('a request goes to the backend that has room, but not to a backup', async () => {
-  const { site } = await fullSite({ count: 3, backupsCount: 1 });
-  expect((await site.callMany(4)).map(({ body }) => body)).toEqual(['b2', 'b2', 'b2', 'b2']);
-  await site.open({ path: '/hold' });
-  await site.enqueue();
+  const site = await AdaptiveSite.start({ count: 3, backupsCount: 1 });
+  site.serve = () => {};
+  site.beginBacklog();
+  const calls = [await site.open(), await site.open(), await site.open(), await site.open()];
+  expect(calls.map(({ arrival }) => arrival.backend)).toEqual(['b1', 'b2', 'b1', 'b2']);
+  site.render(calls[1]!.arrival);
+  await calls[1]?.result;
+  expect((await site.open({ path: '/other' })).arrival.backend).toBe('b2');
+  await site.enqueue({ path: '/other' });
   site.pass(1_000);
-  expect([site.waitingCount, site.inFlightCount]).toEqual([1, 2]);
+  expect([site.waitingCount, site.inFlightCount]).toEqual([1, 4]);
 });
 
 test('a full queue lets further requests pass instead of refusing them', async () => {
   const { site, blocker } = await fullSite({ upstream: { maxPending: 2 } });
   const waiting = [await site.enqueue(), await site.enqueue()];
-  expect([(await site.call().result).status, site.waitingCount]).toEqual([200, 2]);
+  expect([(await site.open({ path: '/hold' })).arrival.isOpen, site.waitingCount]).toEqual([true, 2]);
+  site.pass(100);
+  site.arrivals[2]?.respond();
   blocker.respond();
   for (const { result } of waiting) expect((await result).status).toBe(200);
 });
@@ -92,28 +152,29 @@ test('a full queue lets further requests pass instead of refusing them', async (
 /** Returns a site with two backends, and a key for each. */
 async function hashedSite() {
   const site = await AdaptiveSite.start({ pool: HASHED });
+  site.serve = (arrival) => site.render(arrival);
   const keys: Record<string, Call> = {};
   for (let key = 0; Object.keys(keys).length < 2; key++) {
     const call = { headers: { 'x-key': `${key}` } };
-    keys[(await site.call(call).result).body] = call;
+    keys[(await site.call({ ...call, client: '10.0.0.9' }).result).body] = call;
   }
   site.serve = () => {};
-  site.limit(1);
+  site.beginBacklog();
   site.arrivals.length = 0;
   return { site, b1: keys['b1']!, b2: keys['b2']! };
 }
 
 test('a request with a hashed key waits for its own backend, and is counted for it', async () => {
   const { site, b1, b2 } = await hashedSite();
-  const [, second] = [await site.open(b1), await site.open(b2)];
+  for (const call of [b1, b1, b2]) await site.open(call);
+  const second = await site.open(b2);
   for (const call of [b1, b1, b2]) await site.enqueue(call);
   const counts = () => queueLengths().map(([, , , backend, count]) => `${backend} ${count}`);
   expect(counts()).toEqual(['b1 2', 'b2 1']);
-  second.arrival.respond();
-  (await site.arrival(2)).respond();
-  await until('the response', () => site.inFlightCount === 1);
-  site.pass(10_000);
-  expect([counts(), site.inFlightCount]).toEqual([['b1 2'], 1]);
+  site.render(second.arrival);
+  expect((await site.arrival(4)).backend).toBe('b2');
+  site.pass(2_000);
+  expect([counts(), site.inFlightCount]).toEqual([['b1 2'], 4]);
 });
 
 test('requests that can use any backend are counted for the pool', async () => {
@@ -124,19 +185,19 @@ test('requests that can use any backend are counted for the pool', async () => {
 
 test('a retry that must not return to a backend does not wait behind the sessions of that backend', async () => {
   const site = await AdaptiveSite.start({ pool: { affinity: affinitySpec() } });
+  site.serve = (arrival) => site.render(arrival);
   const cookie = (await site.call().result).headers['set-cookie']?.[0]?.split(';')[0] ?? '';
   site.serve = () => {};
-  site.limit(1);
+  site.beginBacklog();
   const [atSecond, retried] = [await site.open(), await site.open({ path: '/retried' })];
   expect([atSecond.arrival.backend, retried.arrival.backend]).toEqual(['b2', 'b1']);
+  for (let count = 0; count < 2; count++) await site.open();
   for (let count = 0; count < 2; count++) await site.enqueue({ headers: { cookie } });
   retried.arrival.reset();
-  await site.arrival(3);
-  await site.queued(2);
-  atSecond.arrival.respond();
-  await atSecond.result;
-  expect([site.waitingCount, site.inFlightCount]).toEqual([1, 2]);
-  expect(await site.arrival(4)).toMatchObject({ backend: 'b2', path: '/retried' });
+  await site.queued(3);
+  site.render(atSecond.arrival);
+  expect(await site.arrival(5)).toMatchObject({ backend: 'b2', path: '/retried' });
+  expect(site.waitingCount).toBe(2);
 });
 
 describe.each([
@@ -167,7 +228,7 @@ describe.each([
     expect(site.proxy.accessLines).toMatchObject([{ target: '/raw', status: 0, outcome: 'client-gave-up' }]);
     blocker.respond();
     await site.call({ path: '/last' }).result;
-    expect(site.arrivals.map(({ path }) => path)).toEqual(['/hold', '/last']);
+    expect(paths(site)).toEqual(['/last']);
   });
 
   test('a waiting request is served if its client has half-closed at once', async () => {
@@ -194,7 +255,7 @@ test('a waiting request whose body comes in parts never reaches a backend if its
   site.pass(200);
   blocker.respond();
   await site.call({ path: '/last' }).result;
-  expect(site.arrivals.map(({ path }) => path)).toEqual(['/hold', '/last']);
+  expect(paths(site)).toEqual(['/last']);
 });
 
 test('a waiting request never reaches a backend if its HTTP/2 stream is reset', async () => {
@@ -203,7 +264,7 @@ test('a waiting request never reaches a backend if its HTTP/2 stream is reset', 
   await site.queued(0);
   blocker.respond();
   await site.call({ path: '/last' }).result;
-  expect(site.arrivals.map(({ path }) => path)).toEqual(['/hold', '/last']);
+  expect(paths(site)).toEqual(['/last']);
 });
 
 const FLOOD_COUNT = 16;
@@ -212,22 +273,26 @@ const distinct = (index: number): string => `10.1.0.${index}`;
 /** A flood occupies both workers and fills the queue. Returns how many of its waiting requests precede a later one. */
 async function positionAfterFlood(options: SiteOptions, floodOf: (index: number) => Call, other: Call) {
   const site = await AdaptiveSite.start({ count: 1, ...options });
+  site.serve = (arrival) => site.render(arrival);
+  await site.callMany(2, (index) => ({ path: index === 0 ? '/search/1' : '/cart', host: 'other', client: '10.2.0.1' }));
+  site.pass(20_000);
   site.serve = () => {};
-  if (options.upstream === undefined) site.limit(2);
-  const calls = [await site.open(floodOf(0)), await site.open(floodOf(1))].map(({ result }) => result);
-  for (let index = 2; index < FLOOD_COUNT; index++) calls.push((await site.enqueue(floodOf(index))).result);
-  calls.push((await site.enqueue({ ...other, path: `${other.path ?? '/'}?other` })).result);
-  for (let index = 0; index < calls.length; index++) {
-    await site.arrival(Math.min(index + 1, FLOOD_COUNT));
-    site.arrivals[index]?.respond();
+  site.arrivals.length = 0;
+  if (options.upstream === undefined) site.beginBacklog();
+  const calls: Promise<Result>[] = [];
+  for (let index = 0; index <= FLOOD_COUNT; index++) {
+    const call = index < FLOOD_COUNT ? floodOf(index) : { ...other, path: `${other.path ?? '/'}?other` };
+    calls.push(site.call(call).result);
+    await until('the request', () => site.waitingCount + site.arrivals.length > index);
   }
+  for (let index = 0; index < calls.length; index++) site.render(await site.arrival(index));
   for (const result of calls) expect((await result).status).toBe(200);
   return site.arrivals.findIndex(({ path }) => path.endsWith('?other')) - 2;
 }
 
 describe.each<[string, SiteOptions]>([
   ['a measured limit', {}],
-  ['maxConnections', { upstream: { maxConnections: 2 } }],
+  ['maxConnections', { upstream: { maxConnections: 2, queueTimeoutMs: 10_000 } }],
 ])('at %s', (_limit, options) => {
   test.each<[string, (index: number) => Call, Call]>([
     ['client', () => ({ client: '10.0.0.1' }), { client: '10.0.0.2' }],
@@ -253,15 +318,16 @@ describe.each<[string, SiteOptions]>([
 });
 
 test('a pool with maxConnections that is not adaptive serves a flood in its order', async () => {
-  const options = { pool: { adaptive: false }, upstream: { maxConnections: 2 } };
+  const options = { pool: { adaptive: false }, upstream: { maxConnections: 2, queueTimeoutMs: 10_000 } };
   const position = await positionAfterFlood(options, () => ({ client: '10.0.0.1' }), { client: '10.0.0.2' });
   expect(position).toBe(FLOOD_COUNT - 2);
 });
 
 test('maxConnections replaces a measured limit, and keeps its queue timeout', async () => {
-  const { site } = await fullSite({ upstream: { maxConnections: 2, queueTimeoutMs: 100 } });
+  const { site } = await fullSite({ upstream: { maxConnections: 3, queueTimeoutMs: 100 } });
   await site.open({ path: '/hold' });
   const { result } = await site.enqueue();
   site.pass(200);
   expect((await result).headers['x-flotilla-error']).toBe('queue-timeout');
+  expect(site.proxy.accessLines).toMatchObject([{ queueReason: 'max-connections' }]);
 });

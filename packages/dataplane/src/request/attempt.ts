@@ -207,7 +207,6 @@ export class Attempt extends QueuedAttempt implements UpstreamUser, QueuedReques
     const { sender } = this.#host;
     this.cancelTimer();
     recordHead(exchange, head.status);
-    exchange.selector.steering?.responded(false);
     if (!sender.switchingHead(head) || !exchange.enter(STATE.tunneling)) return;
     this.#tunnel = new Tunnel(exchange, this, sender);
     exchange.client.startTunnel();

@@ -1,14 +1,13 @@
-/** Tests which backends an adaptive pool avoids because of their errors, and what becomes of the requests that fail. */
+/** Tests which backends an adaptive pool avoids because of their errors, and which requests it leaves with them. */
 import type { Algorithm } from '@flotilla/shared';
 import { expect, test } from 'vitest';
-import { AdaptiveSite, RETRY_RESETS, type SiteOptions } from '../testing/adaptive-site.ts';
-import { countedOutcomes } from '../testing/outcomes.ts';
+import { AdaptiveSite, HEDGE, type SiteOptions } from '../testing/adaptive-site.ts';
 import type { Call, Result } from '../testing/scripted-peers.ts';
 import { affinitySpec } from '../testing/snapshots.ts';
 
 const FREE: readonly Algorithm[] = ['round-robin', 'random', 'least-connections', 'p2c', 'ewma'];
 /** Is longer than the longest pause between two trials. */
-const TRIAL_MS = 11_000;
+const TRIAL_MS = 31_000;
 const POST = { method: 'POST', body: 'order' };
 
 const statuses = (results: readonly Result[]): number[] =>
@@ -43,11 +42,11 @@ test.each(FREE)('%s sends a failing backend only trials, and its share again onc
   await site.callMany(20);
   expect(site.arrivals.filter(({ backend }) => backend === 'b1')).toEqual([]);
   site.pass(TRIAL_MS);
-  expect(statuses(await site.callMany(10))).toEqual([200]);
+  await site.callMany(10);
   expect(site.arrivals.filter(({ backend }) => backend === 'b1').length).toBeLessThanOrEqual(1);
   failAt(site);
   await callUntil(site, 'b1 recovered');
-  expect([site.events, site.record('b1').isAvoided]).toEqual([['b1 avoided', 'b1 recovered'], false]);
+  expect([site.events, site.isAvoided('b1')]).toEqual([['b1 avoided', 'b1 recovered'], false]);
 });
 
 test('avoids a backend that resets its connections', async () => {
@@ -77,7 +76,7 @@ test('keeps sending a failing backend its share if the pool is not adaptive', as
 test('stops avoiding a backend when the pool ceases to be adaptive', async () => {
   const site = await siteWithBadBackend();
   site.proxy.replace(site.snapshot({ pool: { adaptive: false } }));
-  expect([statuses(await site.callMany(2)), site.record('b1').isAvoided]).toEqual([[200, 500], false]);
+  expect([statuses(await site.callMany(2)), site.isAvoided('b1')]).toEqual([[200, 500], false]);
 });
 
 test('blames no backend and repeats no request if all begin to fail', async () => {
@@ -88,13 +87,57 @@ test('blames no backend and repeats no request if all begin to fail', async () =
   expect([site.events, site.arrivals.length]).toEqual([[], 75]);
 });
 
-test('blames no backend for a URL that fails everywhere, although round robin gives one all its requests', async () => {
-  const site = await AdaptiveSite.start({ count: 3 });
-  await site.callMany(30);
-  site.serve = (arrival) => arrival.respond(arrival.path === '/broken' ? 500 : 200);
-  await site.callMany(90, (index) => ({ path: index % 3 === 0 ? '/broken' : '/' }));
-  expect(site.events).toEqual([]);
-  expect(site.arrivals.length, 'another backend has confirmed the failure').toBeGreaterThan(120);
+test('keeps a backend that serves pages, although its peer is quicker with a 404 for each', async () => {
+  const site = await AdaptiveSite.start();
+  site.serve = (arrival) => site.render(arrival);
+  await site.callMany(20);
+  site.serve = (arrival) => {
+    if (arrival.backend === 'b2') return arrival.respond(404);
+    site.pass(2_000);
+    arrival.respond();
+  };
+  await site.callMany(12);
+  const results = await site.callMany(40);
+  expect([results.filter(({ status }) => status === 200).length, site.isAvoided('b1')]).toEqual([20, false]);
+});
+
+test('good GETs do not clear a backend that fails POSTs, and it keeps its share of them', async () => {
+  const site = await AdaptiveSite.start();
+  await site.callMany(20, () => POST);
+  site.serve = (arrival) => arrival.respond(arrival.backend === 'b1' && arrival.body !== '' ? 500 : 200);
+  await callUntil(site, 'b1 avoided', () => POST);
+  expect(bodies(await site.callMany(40))).toEqual(['b1', 'b2']);
+  expect([bodies(await site.callMany(10, () => POST)), site.events]).toEqual([['b2'], ['b1 avoided']]);
+});
+
+test('good assets do not clear a backend that fails pages', async () => {
+  const site = await AdaptiveSite.start();
+  const asset = (): Call => ({ path: '/static/app.js' });
+  let pageStatus = 200;
+  site.serve = (arrival) =>
+    arrival.path === '/' ? site.render(arrival, arrival.backend === 'b1' ? pageStatus : 200) : arrival.respond();
+  await site.callMany(20);
+  await site.callMany(20, asset);
+  pageStatus = 500;
+  await callUntil(site, 'b1 avoided');
+  expect(bodies(await site.callMany(40, asset))).toEqual(['b1', 'b2']);
+  expect([bodies(await site.callMany(10)), site.events]).toEqual([['b2'], ['b1 avoided']]);
+});
+
+test.each([
+  ['has just started', 0, []],
+  ['has been up for long', 120_000, ['b1 avoided']],
+])('a slow backend that %s, and whose clients wait, causes these events: %#', async (_name, upForMs, events) => {
+  const site = await AdaptiveSite.start();
+  site.serve = (arrival) => site.render(arrival);
+  await site.callMany(20);
+  site.noteStart('b1', upForMs);
+  site.serve = (arrival) => {
+    if (arrival.backend === 'b1') site.pass(2_000);
+    site.render(arrival);
+  };
+  await site.callMany(20);
+  expect(site.events).toEqual(events);
 });
 
 test('sends a backup nothing, although the only primary backend fails', async () => {
@@ -106,8 +149,7 @@ test('sends a backup nothing, although the only primary backend fails', async ()
 test('sends the share of an avoided backend to its peer, and not to a backup', async () => {
   const site = await siteWithBadBackend({ count: 3, backupsCount: 1 });
   site.pass(TRIAL_MS);
-  expect(bodies(await site.callMany(10))).toEqual(['b2']);
-  expect(site.arrivals.map(({ backend }) => backend)).not.toContain('b3');
+  expect(bodies(await site.callMany(10))).toEqual(['b1', 'b2']);
 });
 
 test('avoids at most half of the backends', async () => {
@@ -118,30 +160,14 @@ test('avoids at most half of the backends', async () => {
   for (let round = 0; round < 15; round++) {
     site.pass(200);
     await site.callMany(4, () => POST);
-    expect(['b1', 'b2', 'b3', 'b4'].filter((id) => site.record(id).isAvoided).length).toBeLessThanOrEqual(2);
+    expect(['b1', 'b2', 'b3', 'b4'].filter((id) => site.isAvoided(id)).length).toBeLessThanOrEqual(2);
   }
 });
 
-test.each<[string, Call, Partial<typeof RETRY_RESETS> | { on: ['connect-failure'] }, boolean]>([
-  ['GET', {}, {}, true],
-  ['HEAD', { method: 'HEAD' }, {}, true],
-  ['POST', POST, {}, false],
-  ['POST without a body', { method: 'POST' }, {}, false],
-  ['POST with an idempotency key', { ...POST, headers: { 'idempotency-key': '1' } }, {}, false],
-  ['DELETE', { method: 'DELETE' }, {}, false],
-  ['GET with a body', { body: 'a', headers: { 'content-length': '1' } }, {}, false],
-  ['GET without retries', {}, { attempts: 0 }, false],
-  ['GET with retries only for failed connections', {}, { on: ['connect-failure'] }, false],
-  ['GET without a retry budget', {}, { budgetRatio: 0, budgetMinCount: 0 }, false],
-])('repeats a trial that gets 500 only if that is safe and allowed: %s', async (_name, call, retry, isRepeated) => {
+test('does not repeat a trial that gets 500, because its backend may have done the work', async () => {
   const site = await siteWithBadBackend();
-  site.proxy.replace(site.snapshot({ pool: { retry: { ...RETRY_RESETS, ...retry } } }));
-  site.pass(TRIAL_MS + 1_000);
-  const before = countedOutcomes(site.proxy).retried.length;
-  expect(statuses(await site.callMany(4, () => call))).toEqual(isRepeated ? [200] : [200, 500]);
-  expect(site.arrivals).toHaveLength(isRepeated ? 5 : 4);
-  expect(countedOutcomes(site.proxy).retried.slice(before)).toEqual(isRepeated ? ['server-error'] : []);
-  expect(site.inFlightCount).toBe(0);
+  site.pass(TRIAL_MS);
+  expect([statuses(await site.callMany(4)), site.arrivals.length]).toEqual([[200, 500], 4]);
 });
 
 const BOUND: Record<string, SiteOptions['pool']> = {
@@ -163,38 +189,33 @@ async function siteWithSessions(pool: SiteOptions['pool'] = {}) {
   return { site, headers: sessions['b1']! };
 }
 
-const severalClients = (index: number): string => `10.0.0.${index % 4}`;
-
-test.each(Object.keys(BOUND))('with %s, requests leave a backend only while it serves nothing', async (kind) => {
+test.each(Object.keys(BOUND))('with %s, requests stay with an avoided backend that serves nothing', async (kind) => {
   const { site, headers } = await siteWithSessions(BOUND[kind]);
-  const callOf = (index: number): Call => ({ ...POST, headers, client: severalClients(index) });
-  let seenCount = 0;
-  site.serve = (arrival) => arrival.respond(arrival.backend === 'b1' && seenCount++ % 4 > 0 ? 500 : 200);
-  await callUntil(site, 'b1 avoided', callOf);
-  site.pass(3_000);
-  expect(bodies(await site.callMany(8, callOf))).toEqual(['b1']);
-
+  const callOf = (index: number): Call => ({ headers, client: `10.0.0.${index % 4}` });
   failAt(site, 'b1');
+  await callUntil(site, 'b1 avoided', callOf);
   await site.callMany(8, callOf);
   site.pass(3_000);
-  const displaced = (await site.callMany(8, callOf)).slice(1);
-  expect([bodies(displaced), displaced.flatMap((result) => result.headers['set-cookie'] ?? [])]).toEqual([['b2'], []]);
-
-  failAt(site);
-  site.pass(TRIAL_MS + 1_000);
-  expect(bodies(await site.callMany(8, callOf))).toEqual(['b1']);
+  expect([bodies(await site.callMany(8, callOf)), site.isAvoided('b1')]).toEqual([['b1'], true]);
 });
 
-test.each<[string, SiteOptions['pool'], (index: number) => string]>([
-  ['one client provokes all errors', BOUND['a cookie'], () => '10.0.0.1'],
-  ['one IPv6 network provokes all errors', BOUND['rendezvous'], (index) => `fd00::${index + 1}`],
-  ['affinity is strict', { affinity: affinitySpec({ strict: true }) }, severalClients],
-])('a session stays on a backend that serves nothing if %s', async (_name, pool, clientOf) => {
-  const { site, headers } = await siteWithSessions(pool);
-  const callOf = (index: number): Call => ({ headers, client: clientOf(index) });
+test.each(Object.keys(BOUND))('with %s, requests wait for a backend that pauses, even with hedge', async (kind) => {
+  const { site, headers } = await siteWithSessions({ ...BOUND[kind], retry: HEDGE });
+  site.serve = (arrival) => arrival.backend === 'b2' && arrival.respond();
+  site.arrivals.length = 0;
+  const calls = [];
+  for (let index = 0; index < 8; index++) {
+    calls.push(await site.open({ headers, client: `10.0.0.${index}` }));
+    site.pass(500);
+  }
+  expect([site.events, site.inFlightCount]).toEqual([['b1 avoided'], 8]);
+  for (const { arrival } of calls) arrival.respond();
+  expect([bodies(await Promise.all(calls.map(({ result }) => result))), site.arrivals.length]).toEqual([['b1'], 8]);
+});
+
+test('new sessions go to the peers of an avoided backend', async () => {
+  const { site, headers } = await siteWithSessions(BOUND['a cookie']);
   failAt(site, 'b1');
-  await callUntil(site, 'b1 avoided', callOf);
-  await site.callMany(8, callOf);
-  site.pass(3_000);
-  expect(bodies(await site.callMany(8, callOf))).toEqual(['b1']);
+  await callUntil(site, 'b1 avoided', () => ({ headers }));
+  expect(bodies(await site.callMany(8))).toEqual(['b2']);
 });

@@ -1,16 +1,15 @@
 /** Chooses the pool of an HTTP request, and gives the selector the request's session and route. */
 import { isDeepStrictEqual } from 'node:util';
 import type { RouteSpec } from '@flotilla/shared';
+import type { RequestFacts } from '../adaptive/observed-request.ts';
 import { drawPool } from '../affinity/split.ts';
 import { ERROR } from '../message/errors.ts';
 import { errorReply, type Reply } from '../message/reply.ts';
 import type { Backend, Pool, RouteTable } from '../routing/table.ts';
-import type { RequestFacts } from '../upstream/watched-request.ts';
 import { type Failure, renamedPool, Selector } from '../upstream/selector.ts';
 import { authenticatedBackend } from './connection-auth.ts';
 import type { Exchange } from './exchange.ts';
-import { isSafe } from './retry.ts';
-import { isResponseDue } from './route-counts.ts';
+import { wantsEvents } from './route-counts.ts';
 
 export function choosePool(exchange: Exchange, route: RouteTable): Pool | null {
   const { context, affinity } = exchange.engine;
@@ -53,16 +52,16 @@ export class RequestSelector extends Selector implements RequestFacts {
     return this.#exchange.startedCoarseMs;
   }
 
-  get isSafe(): boolean {
-    return isSafe(this.#exchange);
+  get method(): string {
+    return this.#exchange.method;
   }
 
   get completedMs(): number {
     return this.#exchange.requestDone ? this.#exchange.requestDoneMs : Infinity;
   }
 
-  get isResponseDue(): boolean {
-    return isResponseDue(this.#exchange);
+  get isStream(): boolean {
+    return this.#exchange.upgradeRequested || wantsEvents(this.#exchange.head);
   }
 
   get clientEndedMs(): number {

@@ -1,6 +1,6 @@
-/** Tests each ending of a request that is stuck at an avoided backend, and therefore goes to a second one too. */
+/** Tests which stuck requests `retry.hedge` sends to a second backend too, and each ending of such a request. */
 import { describe, expect, test } from 'vitest';
-import { AdaptiveSite, RETRY_RESETS, type SiteOptions, until } from '../testing/adaptive-site.ts';
+import { AdaptiveSite, HEDGE, RETRY_RESETS, type SiteOptions, until } from '../testing/adaptive-site.ts';
 import { countedOutcomes } from '../testing/outcomes.ts';
 import type { Arrival, Call, PendingCall } from '../testing/scripted-peers.ts';
 import { affinitySpec } from '../testing/snapshots.ts';
@@ -9,7 +9,7 @@ const WARM_UP_COUNT = 12;
 
 /** Starts a site whose backends have served some requests, and now leave all open. */
 async function warmSite(options: SiteOptions = {}): Promise<AdaptiveSite> {
-  const site = await AdaptiveSite.start(options);
+  const site = await AdaptiveSite.start({ ...options, pool: { retry: HEDGE, ...options.pool } });
   await site.callMany(WARM_UP_COUNT);
   site.serve = () => {};
   site.arrivals.length = site.proxy.accessLines.length = 0;
@@ -77,6 +77,11 @@ const ENDINGS: Record<string, Ending> = {
     line: [200, 'b1', 'success'],
     attempts: ['server-error', 'success'],
   },
+  'the second sends 403, because the first has used up a token': {
+    play: (hedged) => end(hedged, hedged.second, 403).then(() => hedged.first.respond()),
+    line: [200, 'b1', 'success'],
+    attempts: ['client-error', 'success'],
+  },
   'the second resets, and the first responds': {
     play: (hedged) => end(hedged, hedged.second, 'reset').then(() => hedged.first.respond()),
     line: [200, 'b1', 'success'],
@@ -94,7 +99,7 @@ const ENDINGS: Record<string, Ending> = {
   },
   'the client leaves': {
     play: (hedged) => hedged.leave(),
-    line: [0, 'b2', 'client-abort'],
+    line: [0, 'b2', 'client-gave-up'],
     attempts: ['client-abort'],
   },
   'the request times out': {
@@ -174,29 +179,45 @@ test('continues with the first attempt if a retry of the second times out in the
   expect([blocker.arrival.isOpen, site.inFlightCount]).toEqual([true, 1]);
 });
 
+/** A second attempt may end before the test looks, so this counts what the backends have received. */
+async function backendsThatReceive(call: Call, options: SiteOptions): Promise<string[]> {
+  const site = await warmSite(options);
+  site.serve = (arrival) => arrival.respond();
+  await site.callMany(WARM_UP_COUNT, () => call);
+  site.serve = (arrival) => site.arrivals.length > 1 && arrival.respond();
+  site.arrivals.length = 0;
+  const { arrival, result } = await site.open(call);
+  if (options.backupsCount === undefined) site.avoidAsSlow(arrival.backend);
+  site.pass(3_000);
+  if (site.inFlightCount > 1) await site.arrival(1);
+  arrival.respond();
+  expect((await result).status).toBe(200);
+  return site.arrivals.map(({ backend }) => backend);
+}
+
+test.each(['GET', 'HEAD', 'OPTIONS'])('a stuck %s reaches a second backend', async (method) => {
+  expect(await backendsThatReceive({ method }, {})).toEqual(['b1', 'b2']);
+});
+
 test.each<[string, Call, SiteOptions]>([
+  ['a GET in a pool without hedge', {}, { pool: { retry: RETRY_RESETS } }],
   ['a POST', { method: 'POST', body: 'order' }, {}],
   ['a POST without a body', { method: 'POST' }, {}],
-  ['a PUT', { method: 'PUT', body: 'a' }, {}],
+  ['a DELETE', { method: 'DELETE' }, {}],
+  ['a GET with a body', { body: 'a', headers: { 'content-length': '1' } }, {}],
+  ['a GET with NTLM', { headers: { authorization: 'NTLM TlRMTVNTUAABAAAA' } }, {}],
   ['a request for events', { headers: { accept: 'text/event-stream' } }, {}],
-  ['a request with a hashed key', {}, { pool: { algorithm: 'rendezvous' } }],
-  ['a request in a pool without retries', {}, { pool: { retry: { ...RETRY_RESETS, attempts: 0 } } }],
-  ['a request beyond the budget', {}, { pool: { retry: { ...RETRY_RESETS, budgetRatio: 0, budgetMinCount: 0 } } }],
+  ['a request in a pool without retries', {}, { pool: { retry: { ...HEDGE, attempts: 0 } } }],
+  ['a request beyond the budget', {}, { pool: { retry: { ...HEDGE, budgetRatio: 0, budgetMinCount: 0 } } }],
   ['a request that could only go to a backup', {}, { backupsCount: 1 }],
-])('%s stays with its backend, however long that takes', async (_name, call, options) => {
-  const site = await warmSite(options);
-  const { arrival, result } = await site.open(call);
-  site.avoidAsSlow(arrival.backend);
-  site.pass(20_000);
-  expect(site.inFlightCount).toBe(1);
-  arrival.respond();
-  expect(await result).toMatchObject({ status: 200, body: arrival.backend });
+])('%s reaches only one backend, however long that takes', async (_name, call, options) => {
+  expect(await backendsThatReceive(call, options)).toHaveLength(1);
 });
 
 test('finds a backend that hangs, and serves its requests from another', async () => {
   const site = await warmSite();
   site.serve = (arrival) => arrival.backend === 'b2' && arrival.respond();
-  const calls = Array.from({ length: 16 }, (_, index) => site.call({ path: `/${index}` }));
+  const calls = Array.from({ length: 16 }, (_, index) => site.call({ path: `/?${index}` }));
   await until('the requests', () => site.arrivals.length === 16 && site.inFlightCount === 8);
   for (let step = 0; step < 100 && site.inFlightCount > 0; step++) {
     site.pass(100);
@@ -205,7 +226,6 @@ test('finds a backend that hangs, and serves its requests from another', async (
   expect(site.inFlightCount).toBe(0);
   for (const { result } of calls) expect(await result).toMatchObject({ status: 200, body: 'b2' });
   expect(site.proxy.backendEvents).toContainEqual(expect.objectContaining({ backend: 'b1', reason: 'slow' }));
-  expect(site.proxy.backendEvents).toContainEqual({ pool: 'app', backend: 'b1', event: 'strained' });
 });
 
 test('blames no backend and repeats no request if all hang', async () => {

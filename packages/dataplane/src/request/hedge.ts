@@ -1,6 +1,6 @@
 /**
- * Keeps the first attempt of a request open while a second backend is tried. The first response wins, so diverting a
- * request that was merely slow costs its client nothing.
+ * Implements `retry.hedge`: keeps the first attempt of a request open while a second backend is tried. The first good
+ * response wins, so diverting a request that was merely slow costs its client nothing.
  */
 import type { ProxiedAddresses } from '../base/connection.ts';
 import type { ResponseHead } from '../message/head.ts';
@@ -9,7 +9,7 @@ import { type BodyFraming, REUSE_CHECK, type UpstreamHandle, type UpstreamUser }
 import type { Exchange } from './exchange.ts';
 import { logRetried, restoreTiming } from './log.ts';
 import { forgetAttempt, interruptAttempt } from './outcomes.ts';
-import { isSafe } from './retry.ts';
+import { mayHedge } from './retry.ts';
 import { STATE } from './states.ts';
 
 interface HedgedAttempt extends UpstreamUser {
@@ -29,7 +29,7 @@ export function divert(attempt: HedgedAttempt): void {
   const { backend, selector } = exchange;
   if (connection === null || backend === null || attempt.hedge !== null) return;
   const { isConnecting } = connection;
-  if (!(isConnecting || isSafe(exchange)) || !selector.divert(isConnecting ? 'connect-failure' : 'reset')) return;
+  if (!(isConnecting || mayHedge(exchange)) || !selector.divert(isConnecting ? 'connect-failure' : 'reset')) return;
   interruptAttempt(exchange, 'upstream-stalled');
   if (isConnecting) attempt.cancel();
   else {
@@ -61,11 +61,12 @@ export class Hedge implements UpstreamUser {
     connection.handOver(this);
   }
 
-  /** Takes the status of the second backend. After an error, the first backend is the only chance left. */
+  /** Takes the status of the second backend. Even a 4xx loses, because the first attempt may have used up a token. */
   settle(status: number): 'resumed' | 'dropped' {
-    if (status >= 500) this.resume();
+    const hasLost = status >= 400;
+    if (hasLost) this.resume();
     else this.drop();
-    return status >= 500 ? 'resumed' : 'dropped';
+    return hasLost ? 'resumed' : 'dropped';
   }
 
   /** Ends the second attempt, and continues with the first. */

@@ -156,6 +156,7 @@ function accessLine(exchange: Exchange, outcome: OutcomeName, durationMs: number
   const { head, client, listener, pool, backend, startedMs, timing } = exchange;
   const { assignedMs, sentMs, responseHeadMs } = timing ?? UNTIMED;
   const responseId = responseRequestId(exchange);
+  const { queueReason } = exchange.selector;
   return {
     listener: listener.spec.name,
     client: clientOf(exchange),
@@ -175,6 +176,7 @@ function accessLine(exchange: Exchange, outcome: OutcomeName, durationMs: number
     traceId: traceId(exchange),
     durationMs: rounded(durationMs),
     queueMs: phase(startedMs, assignedMs),
+    ...(queueReason === null ? {} : { queueReason }),
     connectMs: phase(assignedMs, sentMs),
     headMs: phase(sentMs, responseHeadMs),
     bodyMs: phase(responseHeadMs, startedMs + durationMs),

@@ -2,7 +2,7 @@
  * Follows the attempts of an HTTP request, and describes how they and the request ended to `upstream/ending.ts`. An
  * attempt begins when it gets a connection or fails to get one. It ends at a retry, or with the request.
  */
-import type { OutcomeName, OutcomePhase } from '@flotilla/shared';
+import { type OutcomeName, type OutcomePhase, OUTCOMES } from '@flotilla/shared';
 import { grpcDeadlineMs, isGrpcServerError } from '../http2/grpc.ts';
 import { GAVE_UP_AFTER_MS } from '../limits.ts';
 import { ERROR, type HttpError } from '../message/errors.ts';
@@ -28,6 +28,7 @@ export function beginAttempt(exchange: Exchange): void {
 export function recordHead(exchange: Exchange, status: number): void {
   exchange.attemptStatus = status;
   recordOutcome(exchange.engine.context, exchange.backend, outcomeOfStatus(status));
+  exchange.selector.steering?.responded(status);
 }
 
 /** Notes why the attempt, or the wait for one, ends early. */
@@ -52,21 +53,20 @@ export function recordNoResponse(exchange: Exchange, outcome: 'upstream-timeout'
 export function recordBrokenResponse(exchange: Exchange, wasCongested: boolean): void {
   const { engine, backend, requestDone, responded, status } = exchange;
   const details = { afterStatus: responded ? status : 0, mayBeProvoked: !requestDone || wasCongested };
-  recordOutcome(engine.context, backend, attemptOutcome(exchange), details);
+  const outcome = attemptOutcome(exchange);
+  recordOutcome(engine.context, backend, outcome, details);
+  const isFault = OUTCOMES[outcome].fault === 'backend' && OUTCOMES[outcome].isFailure && !details.mayBeProvoked;
+  if (isFault && backend !== null && details.afterStatus < 500) exchange.selector.steering?.failed(backend);
 }
 
 /** Tells an adaptive pool how the request has ended. Only such a pool holds a gRPC error against the backend. */
 export function endSteering(exchange: Exchange): void {
   const { selector, engine, backend, reason, attemptStatus, grpcStatus } = exchange;
   if (selector.steering === null) return;
-  const isGrpcFailure = grpcStatus > 0 && attemptStatus === 200 && isGrpcServerError(grpcStatus);
-  if (isGrpcFailure)
-    recordOutcome(engine.context, backend, 'grpc-server-error', { afterStatus: attemptStatus, mayBeProvoked: true });
-  const isBroken = isGrpcFailure || (reason !== '' && attemptStatus > 0 && attemptStatus < 500);
-  selector.steering.end(
-    reason === 'client-abort' || reason === ERROR.upstreamTimeout.reason,
-    isBroken ? backend : null,
-  );
+  selector.steering.end(reason === 'client-abort' || reason === ERROR.upstreamTimeout.reason);
+  if (backend === null || grpcStatus <= 0 || attemptStatus !== 200 || !isGrpcServerError(grpcStatus)) return;
+  recordOutcome(engine.context, backend, 'grpc-server-error', { afterStatus: attemptStatus, mayBeProvoked: true });
+  selector.steering.failed(backend);
 }
 
 export function forgetAttempt(exchange: Exchange): void {

@@ -78,16 +78,13 @@ export function afterFailure(exchange: Exchange, failure: Failure, canReplay: bo
 
 /** Chooses another backend if this status is retried. If there is none, the original response is forwarded. */
 export function afterStatus(exchange: Exchange, status: number, canReplay: boolean): boolean {
-  const { selector } = exchange;
-  const isInDoubt = selector.steering?.responded(status >= 500) === true;
-  if ((status === 502 || status === 503 || status === 504) && afterFailure(exchange, status, canReplay)) return true;
-  return isInDoubt && isSafe(exchange) && selector.divert('reset');
+  return (status === 502 || status === 503 || status === 504) && afterFailure(exchange, status, canReplay);
 }
 
-/** Whether an adaptive pool may send the request to a second backend, although the first has or had it (RFC 9110 §9.2.1). */
-export function isSafe({ head, upgradeRequested, own, responseSent }: Exchange): boolean {
+/** Whether a second backend may get the request while the first still has it (RFC 9110 §9.2.1). */
+export function mayHedge({ head, upgradeRequested, own, responseSent, pool }: Exchange): boolean {
   const isPlain = !head.hasBody && !upgradeRequested && !head.hasConnectionAuth && own === null;
-  return isPlain && !responseSent && SAFE.has(head.method);
+  return pool?.spec.retry.hedge === true && isPlain && !responseSent && SAFE.has(head.method);
 }
 
 function isRepeatable(exchange: Exchange, canReplay: boolean): boolean {

@@ -111,8 +111,8 @@ export class BackendPool implements Pool {
     const awaited = request.permitWait ? this.#pickAwaited(request.permitWait, request) : null;
     if (awaited !== null) return awaited;
     const keyHash = this.kind.hashes ? hash32(hashKey(this.spec.hash, request), KEY_SEED) : 0;
-    if (this.kind.hashes) return this.#pickByHash('tiers', keyHash, request);
     let backend = this.#pickFrom('tiers', keyHash, request);
+    if (this.kind.hashes) return backend;
     if (backend !== null && request.steering?.mayChoose(backend) === true)
       backend = request.steering.steer(backend, this.#alternatives(backend, { tried: request.tried }).choose);
     if (backend === null || !this.isFull(backend)) return backend;
@@ -175,18 +175,7 @@ export class BackendPool implements Pool {
   }
 
   pickByKey(key: string, request: PickContext): Backend | null {
-    return this.#pickByHash('sessionTiers', hash32(key, KEY_SEED), request);
-  }
-
-  #pickByHash(kind: TierKind, keyHash: number, request: PickContext): Backend | null {
-    const backend = this.#pickFrom(kind, keyHash, request);
-    const { steering, tried } = request;
-    if (backend === null || steering?.leaves(backend) !== true) return backend;
-    const tiers = this.plan()[kind].filter(({ priority }) => priority === backend.spec.priority);
-    const nowMs = this.#inputs.nowMs();
-    const skip = (other: Backend): boolean =>
-      other === backend || hasBackend(tried, other) || isSuspect(other, nowMs) || steering.leaves(other);
-    return pickFrom(tiers, keyHash, skip) ?? backend;
+    return this.#pickFrom('sessionTiers', hash32(key, KEY_SEED), request);
   }
 
   equalsOf({ spec }: Backend): readonly Backend[] {

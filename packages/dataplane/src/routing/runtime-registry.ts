@@ -105,7 +105,7 @@ export class RuntimeRegistry {
       suspectUntilMs: 0,
       locallyDownCount: 0,
       queue: null,
-      watch: null,
+      adaptive: null,
       latest: null,
     });
   }

@@ -116,7 +116,7 @@ export interface PoolWaiting {
     readonly isPoolFull: boolean;
   } | null;
   /** What an adaptive pool knows about its requests. Null until it has had one. */
-  watch: unknown;
+  adaptive: unknown;
 }
 
 export interface PickContext {
@@ -134,7 +134,7 @@ export interface PickContext {
   readonly steering?: Steering | null;
 }
 
-/** How an adaptive pool corrects the choices of its algorithm and of sessions. */
+/** How an adaptive pool corrects the choices of its algorithm. It has no say in those of a session or a hashed key. */
 export interface Steering {
   /** Tells that any backend will do. Returns true if `first` is in trouble, so that `steer` must be called. */
   mayChoose(first: Backend): boolean;
@@ -142,8 +142,6 @@ export interface Steering {
   steer(first: Backend, choose: (skip: (backend: Backend) => boolean) => Backend | null): Backend;
   /** Whether a request that has the choice should stay away from a backend. */
   shuns(backend: Backend): boolean;
-  /** Whether even a session or a hashed key should. */
-  leaves(backend: Backend): boolean;
 }
 
 /** The backends for whose permits a request waits. See `permit-wait.ts`. */

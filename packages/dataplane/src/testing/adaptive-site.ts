@@ -1,12 +1,16 @@
 /**
  * An in-process proxy with an adaptive pool. Its clock moves only when the test says so, so that a busy machine makes no
- * response late. The test also plays the part of the control thread.
+ * response late.
  */
 import type { ClientHttp2Session } from 'node:http2';
-import { allocateConditions, CONDITION, ConditionTable, type RoutingSnapshot, sharedClockMs } from '@flotilla/shared';
+import { allocateConditions, CONDITION, ConditionTable, type RoutingSnapshot } from '@flotilla/shared';
 import { waitFor } from '@flotilla/shared/testing';
 import { onTestFinished } from 'vitest';
-import type { TrackRecord } from '../balancing/track-record.ts';
+import { type AdaptivePool, adaptivePoolOf } from '../adaptive/adaptive-pool.ts';
+import { isAvoided, KIND } from '../adaptive/avoidance.ts';
+import { POOL, USAGE } from '../adaptive/traffic-table.ts';
+import { NORMAL_PERIOD_MS } from '../adaptive/tuning.ts';
+import type { BackendPool } from '../routing/backend-pool.ts';
 import { PoolQueue } from '../upstream/pool-queue.ts';
 import { fixtureSnapshot, type HttpFixtureOptions } from './http-fixture.ts';
 import { http2Client } from './http2-peers.ts';
@@ -20,11 +24,12 @@ import {
   type Result,
   startScriptedBackend,
 } from './scripted-peers.ts';
-import { adaptiveSpec, poolSpec } from './snapshots.ts';
+import { poolSpec } from './snapshots.ts';
 
 const TICK_MS = 20;
 const PASS_MAX_MS = 30_000;
 const SLOTS_COUNT = 16;
+const PAGE_MS = 100;
 
 export interface SiteOptions extends HttpFixtureOptions {
   /** The number of backends, which are named b1, b2 and so on. */
@@ -39,6 +44,8 @@ export const RETRY_RESETS = {
   on: ['connect-failure', 'reset'] as const,
   budgetMinCount: 1_000,
 };
+
+export const HEDGE = { ...RETRY_RESETS, hedge: true };
 
 export const until = <T>(what: string, condition: () => T) => waitFor(what, condition, { everyMs: 1 });
 
@@ -91,7 +98,7 @@ export class AdaptiveSite {
     const options = this.#options;
     const snapshot = fixtureSnapshot(this.#ports, {
       listener: { trustedProxies: ['127.0.0.1/32'], accessLog: { sampleRatio: 1 }, ...options.listener },
-      pool: { ...adaptiveSpec(), retry: RETRY_RESETS, ...options.pool, ...changes.pool },
+      pool: { adaptive: true, retry: RETRY_RESETS, ...options.pool, ...changes.pool },
       upstream: { ...options.upstream, ...changes.upstream },
     });
     const primariesCount = this.#ports.length - (options.backupsCount ?? 0);
@@ -152,12 +159,20 @@ export class AdaptiveSite {
   /** What the proxy has reported about avoidance, such as `b1 avoided`. */
   get events(): string[] {
     return this.proxy.backendEvents.flatMap(({ backend, event }) =>
-      event === 'strained' ? [] : `${backend} ${event}`,
+      event === 'overloaded' ? [] : `${backend} ${event}`,
     );
   }
 
-  record(id: string): TrackRecord {
-    return this.proxy.backend('app', id).runtime.record;
+  isAvoided(id: string): boolean {
+    return isAvoided(this.proxy.backend('app', id));
+  }
+
+  get hasBacklog(): boolean {
+    return this.#adaptivePool.hasBacklog;
+  }
+
+  get #adaptivePool(): AdaptivePool {
+    return adaptivePoolOf(this.proxy.pool('app'), this.proxy.context());
   }
 
   // ---- time ----
@@ -170,6 +185,12 @@ export class AdaptiveSite {
     }
   }
 
+  /** Responds after as long as a worker needs for a page. */
+  render(arrival: Arrival, status?: number): void {
+    this.pass(PAGE_MS);
+    arrival.respond(status);
+  }
+
   passUntil(what: string, condition: () => boolean): void {
     for (let passedMs = 0; !condition(); passedMs += TICK_MS) {
       if (passedMs > PASS_MAX_MS) throw new Error(`waited in vain for ${what}`);
@@ -179,19 +200,34 @@ export class AdaptiveSite {
 
   // ---- shared memory ----
 
-  /** Limits the requests of all clients at each backend. */
-  limit(limit: number, leaseMs = 3_600_000): void {
-    for (const { runtime } of this.proxy.pool('app').backends) {
-      runtime.record.set(CONDITION.limit, limit);
-      runtime.record.set(CONDITION.isLimitForAll, 1);
-      runtime.record.set(CONDITION.watchedUntilMs, sharedClockMs(this.#nowMs) + leaseMs);
-    }
+  /** Begins a backlog as another thread would. Each backend then has the lowest limit, which is two requests. */
+  beginBacklog(forMs = 3_600_000): void {
+    const { table, cell, nowMs } = this.#adaptivePool;
+    table[cell + POOL.backlogUntilMs] = nowMs + forMs;
+    // Beside a long time without any work, all usage is a surge.
+    table[cell + POOL.unitFlow + USAGE.normalWorkMs] = NORMAL_PERIOD_MS;
+    table[cell + USAGE.normalWorkMs] = 0;
+    this.setLimit(2);
+  }
+
+  setLimit(limit: number): void {
+    for (const { runtime } of this.proxy.pool('app').backends) runtime.record.set(CONDITION.limit, limit);
   }
 
   /** Avoids a backend as another thread would that has seen a series of late responses. */
   avoidAsSlow(id: string): void {
-    for (let count = 0; count < 8; count++) this.record(id).late(this.#nowMs);
-    this.record(id).avoid('slow', this.#nowMs);
+    const backend = this.proxy.backend('app', id);
+    const { avoidance } = this.#adaptivePool;
+    for (let count = 0; count < 8; count++) avoidance.noteBad(backend, KIND.quick, 'slow');
+    avoidance.judge(backend, KIND.quick, 'slow');
+    if (!isAvoided(backend)) throw new Error(`${id} is not avoided, because its peers are no better`);
+  }
+
+  /** Tells the proxy that a backend came up some time ago, and after its peers. */
+  noteStart(id: string, agoMs: number): void {
+    const { weight, state, verdict } = this.proxy.backend('app', id).spec;
+    const upSinceMs = this.proxy.context().table().logNowMs() - agoMs;
+    (this.proxy.pool('app') as BackendPool).update({ pool: 'app', id, weight, state, verdict, upSinceMs });
   }
 
   /** A control thread does this when it starts. */

@@ -1,20 +1,26 @@
 /**
- * A proxy thread without sockets, for simulations in virtual time. It has the real table, selector, queue and adaptive
- * policy, and plays the part of `request/attempt.ts`.
+ * A proxy thread without sockets, for simulations in virtual time. It has the real table, sessions, selector, queue and
+ * adaptive policy, and only passes events between them as `request/attempt.ts` does.
  */
-import type { BackendEvent, ConditionTable, PoolSpec, Quotas } from '@flotilla/shared';
+import type { BackendDelta, BackendEvent, ConditionTable, PoolSpec, Quotas } from '@flotilla/shared';
+import type { RequestFacts } from '../adaptive/observed-request.ts';
+import { Affinity } from '../affinity/affinity.ts';
 import type { DataplaneContext } from '../base/context.ts';
 import { Timers } from '../base/timers.ts';
+import type { Exchange } from '../request/exchange.ts';
+import { mayHedge } from '../request/retry.ts';
+import type { BackendPool } from '../routing/backend-pool.ts';
 import { buildTable } from '../routing/build-table.ts';
 import { RuntimeRegistry } from '../routing/runtime-registry.ts';
 import type { Backend, Pool } from '../routing/table.ts';
-import type { RequestFacts } from '../upstream/watched-request.ts';
 import { outcomeOfStatus } from '../upstream/ending.ts';
 import { recordOutcome } from '../upstream/outcome.ts';
 import { poolQueueOf } from '../upstream/pool-factory.ts';
 import type { QueuedRequest } from '../upstream/queue-lane.ts';
 import { Selector } from '../upstream/selector.ts';
 import { routingSnapshot } from './snapshots.ts';
+
+const AFFINITY_KEY = 'a key of the simulation';
 
 export interface ModelThreadOptions {
   readonly pool: PoolSpec;
@@ -32,20 +38,28 @@ export interface ModelThreadOptions {
 export interface ModelClient {
   readonly clientIp: string;
   readonly host: string;
+  readonly method: string;
   readonly path: string;
-  readonly isSafe: boolean;
+  /** The session cookie, which a response may replace. */
+  cookie: string;
+  /** For how long the connection stays open after the response head, as that of a WebSocket does. */
+  readonly openMs: number;
   /** Delivers the request to the backend in a slot. */
   send(slot: number, respond: (status: number) => void): void;
   done(status: number): void;
 }
 
+interface Surroundings {
+  readonly context: DataplaneContext;
+  readonly affinity: Affinity;
+  readonly onRelease: () => void;
+}
+
 export class ModelThread {
-  readonly #context: DataplaneContext;
-  readonly pool: Pool;
-  readonly #onRelease: () => void;
+  readonly #surroundings: Surroundings;
+  readonly #pool: Pool;
 
   constructor({ pool, inFlight, table, quotas, onRelease, nowMs, random, report }: ModelThreadOptions) {
-    this.#onRelease = onRelease;
     const timers = new Timers(nowMs);
     const conditions = { table };
     const registry = new RuntimeRegistry({
@@ -57,23 +71,27 @@ export class ModelThread {
     const inputs = { nowMs: () => timers.nowMs, logNowMs: nowMs, random };
     const routing = buildTable(routingSnapshot({ pools: [pool] }), registry, inputs);
     const context = { table: () => routing, timers, nowMs, conditions, reportBackend: report, stats: { retry() {} } };
-    this.#context = context as unknown as DataplaneContext;
-    this.pool = routing.pools.get(pool.name) as Pool;
+    this.#surroundings = { context: context as unknown as DataplaneContext, affinity: new Affinity(inputs), onRelease };
+    this.#pool = routing.pools.get(pool.name) as Pool;
   }
 
   /** Must be called every 20 ms. */
   tick(): void {
-    this.#context.timers.advance();
+    this.#surroundings.context.timers.advance();
   }
 
   serve(): void {
-    this.pool.waiting.queue?.serve();
+    this.#pool.waiting.queue?.serve();
+  }
+
+  update(delta: BackendDelta): void {
+    (this.#pool as BackendPool).update(delta);
   }
 
   /** Returns a function with which the client leaves. */
   request(client: ModelClient): () => void {
-    const request = new ModelRequest(this.#context, client, this.#onRelease);
-    request.start(this.pool);
+    const request = new ModelRequest(this.#surroundings, client);
+    request.start(this.#pool);
     request.countRequest();
     request.attempt();
     return () => request.leave();
@@ -84,21 +102,22 @@ class ModelRequest extends Selector implements RequestFacts, QueuedRequest {
   readonly exchange = {};
   readonly arrivedMs: number;
   readonly completedMs: number;
-  readonly isResponseDue = true;
   clientEndedMs = Infinity;
   readonly #client: ModelClient;
   /** The backends that have the request and may still respond. */
   readonly #open = new Set<Backend>();
-  readonly #onRelease: () => void;
+  readonly #surroundings: Surroundings;
   readonly #handle = {
-    divert: () => this.isSafe && this.divert('reset') && this.attempt(),
+    divert: () => this.#mayHedge && this.divert('reset') && this.attempt(),
     drop: () => this.#finish(0),
   };
   #isDone = false;
+  #setCookie = '';
 
-  constructor(context: DataplaneContext, client: ModelClient, onRelease: () => void) {
+  constructor(surroundings: Surroundings, client: ModelClient) {
+    const { context } = surroundings;
     super(context);
-    this.#onRelease = onRelease;
+    this.#surroundings = surroundings;
     this.#client = client;
     this.arrivedMs = this.completedMs = context.timers.nowMs;
   }
@@ -115,8 +134,22 @@ class ModelRequest extends Selector implements RequestFacts, QueuedRequest {
     return this.#client.path;
   }
 
-  get isSafe(): boolean {
-    return this.#client.isSafe;
+  get isStream(): boolean {
+    return this.#client.openMs > 0;
+  }
+
+  get method(): string {
+    return this.#client.method;
+  }
+
+  override header(lowerName: string): string | undefined {
+    return lowerName === 'cookie' ? this.#client.cookie : undefined;
+  }
+
+  get #mayHedge(): boolean {
+    const { method, pool } = this;
+    const head = { method, hasBody: method === 'POST' };
+    return mayHedge({ head, pool, upgradeRequested: this.#client.openMs > 0, own: null } as Exchange);
   }
 
   get queueDelayMs(): number | null {
@@ -133,10 +166,10 @@ class ModelRequest extends Selector implements RequestFacts, QueuedRequest {
     this.#client.send(backend.slot, (status) => this.#responded(backend, status));
   }
 
-  /** The proxy cannot tell whether the client of an unsafe request has left, so that request continues unless it is queued. */
+  /** The proxy cannot tell whether the client of a POST has left, so that request continues unless it is queued. */
   leave(): void {
     this.clientEndedMs = this.context.timers.nowMs;
-    if (!this.isSafe || this.#isDone) return;
+    if (this.method === 'POST' || this.#isDone) return;
     if (this.#open.size > 0 && this.steering === null) recordOutcome(this.context, this.backend, 'client-abort');
     this.#finish(0);
   }
@@ -162,7 +195,12 @@ class ModelRequest extends Selector implements RequestFacts, QueuedRequest {
   }
 
   protected pick(pool: Pool): Backend | null {
-    return pool.pick(this);
+    const { affinity } = pool.spec;
+    if (affinity === null) return pool.pick(this);
+    const session = { pick: this, isSecure: false, affinityKey: AFFINITY_KEY };
+    const { backend, setCookie } = this.#surroundings.affinity.choose(pool, affinity, session);
+    this.#setCookie = setCookie;
+    return backend;
   }
 
   protected successorOf(): null {
@@ -171,22 +209,22 @@ class ModelRequest extends Selector implements RequestFacts, QueuedRequest {
 
   #responded(backend: Backend, status: number): void {
     if (!this.#open.has(backend)) return;
-    if (status >= 500 && this.#open.size > 1) return this.#release(backend);
     if (backend !== this.backend) {
       this.returnTo(backend);
       this.steering?.sent(backend, this.#handle, true);
     }
     recordOutcome(this.context, backend, outcomeOfStatus(status));
-    const isRepeated = this.steering?.responded(status >= 500) === true && this.isSafe && this.divert('reset');
-    if (!isRepeated) return this.#finish(status);
-    this.attempt();
-    this.#release(backend);
+    this.steering?.responded(status);
+    this.#client.cookie = this.#setCookie.split(';')[0] || this.#client.cookie;
+    if (status === 101 && this.#open.delete(backend))
+      this.context.timers.after(this.#client.openMs, () => this.#release(backend));
+    this.#finish(status);
   }
 
   #finish(status: number): void {
     this.#isDone = true;
     poolQueueOf(this.pool as Pool, this.context).cancelWaiting(this);
-    this.steering?.end(status === 0, null);
+    this.steering?.end(status === 0);
     for (const backend of Array.from(this.#open)) this.#release(backend);
     this.#client.done(status);
   }
@@ -195,6 +233,6 @@ class ModelRequest extends Selector implements RequestFacts, QueuedRequest {
     this.#open.delete(backend);
     backend.runtime.end();
     backend.runtime.waiting.queue?.serve();
-    this.#onRelease();
+    this.#surroundings.onRelease();
   }
 }

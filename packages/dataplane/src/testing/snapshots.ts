@@ -63,12 +63,6 @@ export function poolSpec(name: string, spec: Partial<PoolSpec> = {}): PoolSpec {
   };
 }
 
-/** The settings with which the control thread can measure the backlogs of a pool's backends. */
-export const adaptiveSpec = (): Partial<PoolSpec> => ({
-  adaptive: true,
-  health: { ...poolSpec('').health, protocol: 'http' },
-});
-
 export function affinitySpec(spec: Partial<AffinitySpec> = {}): AffinitySpec {
   return {
     type: 'cookie',

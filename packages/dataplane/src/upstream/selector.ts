@@ -2,17 +2,17 @@
  * Selects the backends for one request, subrequest, TCP connection or UDP session. It owns the current pool, the
  * backends that were tried and the pool's retry policy. A subclass identifies the client and its route.
  */
-import { gradeBackend, type RetrySpec, routeSplit, type UpstreamSpec } from '@flotilla/shared';
+import { gradeBackend, type QueueReason, type RetrySpec, routeSplit, type UpstreamSpec } from '@flotilla/shared';
+import { adaptivePoolOf } from '../adaptive/adaptive-pool.ts';
+import { AdaptiveRequest } from '../adaptive/adaptive-request.ts';
+import type { ObservedAttempt, RequestFacts } from '../adaptive/observed-request.ts';
 import type { DataplaneContext } from '../base/context.ts';
 import { ERROR, type HttpError } from '../message/errors.ts';
 import { idlePermitWaitMs } from '../routing/permit-wait.ts';
 import type { AwaitedBackends, Backend, PickContext, Pool, PoolWaiting, RouteTable } from '../routing/table.ts';
-import { AdaptiveRequest } from './adaptive-request.ts';
 import { outcomeOf } from './ending.ts';
 import { recordOutcome } from './outcome.ts';
-import { watchOf } from './pool-watch.ts';
 import { RetryBudget } from './retry-budget.ts';
-import type { RequestFacts, WatchedAttempt } from './watched-request.ts';
 
 export type Failure = RetrySpec['on'][number];
 type Accepts = (backend: Backend, pool: Pool) => boolean;
@@ -30,6 +30,8 @@ export abstract class Selector implements PickContext {
   permitWait: AwaitedBackends | null | undefined = undefined;
   /** Shortens `queueTimeoutMs` for the chosen backend. */
   queueLimitMs = Infinity;
+  /** Why the work has waited in the pool's queue, or null if it has not. */
+  queueReason: QueueReason | null = null;
   steering: AdaptiveRequest | null = null;
   protected readonly context: DataplaneContext;
   #pool: Pool | null = null;
@@ -123,10 +125,12 @@ export abstract class Selector implements PickContext {
   }
 
   /** Must be called when the work joins the pool's queue. Returns the limits of its wait. */
-  enterQueue({ spec }: Pool, attempt: WatchedAttempt): Pick<UpstreamSpec, 'maxPending' | 'queueTimeoutMs'> {
+  enterQueue({ spec }: Pool, attempt: ObservedAttempt): Pick<UpstreamSpec, 'maxPending' | 'queueTimeoutMs'> {
     const { steering } = this;
     steering?.queued(attempt);
-    return steering === null || steering.waitKey === null ? spec.upstream : NO_QUEUE_LIMITS;
+    const isAdaptiveWait = steering !== null && steering.waitKey !== null;
+    this.queueReason = isAdaptiveWait ? steering.waitReason : 'max-connections';
+    return isAdaptiveWait ? NO_QUEUE_LIMITS : spec.upstream;
   }
 
   /** Whether the chosen backend was removed, has changed its address or is in maintenance. */
@@ -286,10 +290,10 @@ export abstract class Selector implements PickContext {
 
   #steeringFor(pool: Pool): AdaptiveRequest | null {
     const { facts } = this;
-    const watch = pool.spec.adaptive === true && facts !== null ? watchOf(pool, this.context) : null;
-    if (this.steering !== null && this.steering.watch === watch) return this.steering;
-    this.steering?.end(false, null);
-    return (this.steering = watch === null || facts === null ? null : new AdaptiveRequest(watch, facts));
+    const adaptive = pool.spec.adaptive === true && facts !== null ? adaptivePoolOf(pool, this.context) : null;
+    if (this.steering !== null && this.steering.pool === adaptive) return this.steering;
+    this.steering?.end(false);
+    return (this.steering = adaptive === null || facts === null ? null : new AdaptiveRequest(adaptive, facts));
   }
 
   /** The pool may have changed while the work waited, and the address of a removed backend may have a new owner. */

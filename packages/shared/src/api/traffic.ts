@@ -65,6 +65,9 @@ const AccessRecordSchema = object(
     traceId: optional(string()),
     durationMs: optional(number()),
     queueMs: phaseMs,
+    queueReason: optional(
+      string("Why it waited in the pool's queue: `max-connections`, `overload`, `heavy-client` or `hanging-path`."),
+    ),
     connectMs: phaseMs,
     headMs: phaseMs,
     bodyMs: phaseMs,

@@ -1,6 +1,5 @@
 /** The messages between the threads and processes of a node, and the interface of filters. */
 export * from './backend-grade.ts';
-export * from './backlog-check.ts';
 export * from './server-roles.ts';
 export type * from './bgp.ts';
 export type * from './explain.ts';

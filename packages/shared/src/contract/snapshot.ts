@@ -183,6 +183,7 @@ export interface RetrySpec {
   readonly on: readonly ('connect-failure' | 'reset' | 'timeout' | 502 | 503 | 504)[];
   readonly budgetRatio: number;
   readonly budgetMinCount: number;
+  readonly hedge?: boolean;
 }
 
 export interface BackendTls {

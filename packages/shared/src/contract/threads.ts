@@ -187,8 +187,12 @@ export type ControlToProxy =
 export type BackendEvent = {
   readonly pool: string;
   readonly backend: string;
-} /** It has unusually many or old requests, so its backlog should be measured. */ & (
-  | { readonly event: 'strained' }
+} & (
+  | {
+      /** Its limit has begun to make requests wait. */
+      readonly event: 'overloaded';
+      readonly limit: number;
+    }
   /** `badCount` of its last `count` attempts have failed or were late, but only `peersRatio` of those of its peers. */
   | {
       readonly event: 'avoided';

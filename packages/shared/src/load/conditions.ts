@@ -1,78 +1,77 @@
 /**
- * What the threads of a node know about each backend from its requests, in shared memory. Proxy threads record outcomes
- * and decide which backends to avoid. The control thread measures backlogs, and sets limits under a lease.
+ * What the proxy threads of a node know about each backend from its requests, in shared memory. The control thread only
+ * reads it. `packages/dataplane/src/adaptive/README.md` defines the terms.
  *
  * The values are statistics, so they need no locks: a race can lose one sample. Times are those of `sharedClockMs`.
  */
 import { hash32 } from '../balancing/index.ts';
 import { BACKEND_SLOTS_MAX } from '../contract/index.ts';
-import { FLOW_COUNTS_BYTES, FlowCounts } from './flows.ts';
 
-/** The offsets of a backend's values. Those that every request reads come first. */
+/** The offsets of a backend's values. */
 export const CONDITION = {
   /** Identifies the server that the other values describe, because slots are reused. */
   owner: 0,
-  /** One bit for each recent attempt, the newest lowest, that is set if it failed; and the number of valid bits. */
+
+  // The penalty of load-aware algorithms, in all pools.
+  /** One bit for each recent attempt, the newest lowest, that is set if it failed. */
   failures: 1,
-  failuresCount: 2,
-  /** The same for attempts whose response was late. */
-  lates: 3,
-  latesCount: 4,
-  /** When the last response that was no failure began. */
-  respondedMs: 5,
+  /** When the current series of failures began, when the last one occurred, and when the penalty pauses for a trial. */
+  firstFailureMs: 2,
+  lastFailureMs: 3,
+  penaltyUntilMs: 4,
+
+  // Avoidance.
   /** An index of `AVOID_REASONS` plus one, or 0 if the backend is not avoided. */
-  avoided: 6,
-  /** The end of the control thread's lease. Until then it measures the backlog, and `limit` is valid. */
-  watchedUntilMs: 7,
-  /** The backend has had a free worker with this many requests of this node. */
-  provenCount: 8,
+  avoided: 5,
+  /** The kind of request that the backend serves badly. */
+  avoidedKind: 6,
+  /** When the avoidance began, and when an attempt last failed or was late. */
+  avoidedMs: 7,
+  lastBadMs: 8,
+  nextTrialMs: 9,
+  /** The good attempts in a row since the avoidance began. */
+  passedCount: 10,
+  stalledUntilMs: 11,
 
-  /** When the current series of bad attempts began, and when the last of them was recorded. */
-  firstBadMs: 9,
-  lastBadMs: 10,
-  /** The client of all bad attempts since the last response, or -1 if there were several. */
-  badClient: 11,
-  nextTrialMs: 12,
-  /** The good attempts in a row that end the avoidance, and when they last did. */
-  recoveryCount: 13,
-  recoveredMs: 14,
-  /** While the backend is watched: how many waits for its responses have ended, and when a client last gave up. */
-  endedCount: 15,
-  gaveUpMs: 16,
-  /** When the newest request or check that has got a response was sent. */
-  newestServedMs: 17,
-
-  /** The most requests that this node should have open, or 0. Unless `isLimitForAll`, it holds only for heavy users. */
+  // The backlog.
+  /** The sequence number of the last request, and the highest one that has had a response. */
+  sentNumber: 12,
+  servedNumber: 13,
+  /** When the newest request was sent that has had any response, a response from a worker, and a timely page. */
+  servedSentMs: 14,
+  workerSentMs: 15,
+  timelySentMs: 16,
+  /** When a response from a worker last began. */
+  respondedMs: 17,
+  /** The most requests that may be pending. */
   limit: 18,
-  isLimitForAll: 19,
-  /** When the outstanding check should have had its response, or 0 if there is none. */
-  checkDueMs: 20,
-  /** When a check was last seen to wait for a worker. */
-  queuedMs: 21,
-  /** The requests that were cancelled since the last check was sent. The backend probably still has them. */
-  abandonedCount: 22,
-  /** How long the client that gave up last had waited. */
-  gaveUpAfterMs: 23,
-  /** When a request was last seen to wait in the pool's queue for more than a moment. */
-  waitingMs: 24,
-  /** 1 if the limit holds requests back. A single check that has waited gives a limit too, but is not worth a report. */
-  isOverloaded: 25,
-  /** The part of `limit` that heavy flows may not use. */
-  surplusCount: 26,
-  /** When the current period of late attempts began, and when the last of them became late. */
-  firstLateMs: 27,
-  lastLateMs: 28,
-  /** By how much a request that has waited in the queue may exceed `limit`. */
-  excessCount: 29,
+  /** Until this time, the limit is reported, because it has made a request wait. */
+  overloadedUntilMs: 19,
+
+  // Histories of the last attempts.
+  /** Which responses have needed no work, among those to quick requests and among the others. */
+  quickShortcuts: 20,
+  shortcuts: 21,
+  /** The first of six: which attempts have failed and which were late, for each kind of request. */
+  histories: 22,
 } as const;
+export const CONDITION_LENGTH = 28;
 
 /** `errors`: it fails more requests than its peers. `slow`: more of its responses are late. */
 export const AVOID_REASONS = ['errors', 'slow'] as const;
 export type AvoidReason = (typeof AVOID_REASONS)[number];
 
+/** Why a request has waited in the queue of its pool. */
+export type QueueReason = 'max-connections' | 'overload' | 'heavy-client' | 'hanging-path';
+
 /** A backend that has had no bad attempt for this long is no longer avoided, even if it has had no good one either. */
 export const AVOIDANCE_EXPIRY_MS = 120_000;
-export const CONDITION_LENGTH = 30;
+
+/** With fewer pending requests, a worker would be idle between a response and the next request. */
+const LIMIT_MIN_COUNT = 2;
+
+/** The space for what the proxy threads know about pools, request classes and clients. */
+const TRAFFIC_BYTES = 2 ** 22;
 
 export interface SlotHolder {
   readonly id: string;
@@ -85,16 +84,17 @@ export const ownerOf = (pool: string, { id, host, port }: SlotHolder): number =>
   hash32(`${pool}/${id}/${host}:${port}`, 0) + 1;
 
 export function allocateConditions(slotsCount = BACKEND_SLOTS_MAX): SharedArrayBuffer {
-  return new SharedArrayBuffer(FLOW_COUNTS_BYTES + slotsCount * CONDITION_LENGTH * Float64Array.BYTES_PER_ELEMENT);
+  return new SharedArrayBuffer(TRAFFIC_BYTES + slotsCount * CONDITION_LENGTH * Float64Array.BYTES_PER_ELEMENT);
 }
 
 export class ConditionTable {
   readonly values: Float64Array;
-  readonly flows: FlowCounts;
+  /** Its layout is private to the proxy threads. */
+  readonly traffic: Float64Array;
 
   constructor(memory: SharedArrayBuffer) {
-    this.flows = new FlowCounts(memory);
-    this.values = new Float64Array(memory, FLOW_COUNTS_BYTES);
+    this.traffic = new Float64Array(memory, 0, TRAFFIC_BYTES / Float64Array.BYTES_PER_ELEMENT);
+    this.values = new Float64Array(memory, TRAFFIC_BYTES);
   }
 
   /** Returns the values of a backend, or null if no request has gone to it from this node. */
@@ -110,3 +110,6 @@ export function avoidReasonOf(values: Float64Array, nowMs: number): AvoidReason 
   if (nowMs - (values[CONDITION.lastBadMs] as number) > AVOIDANCE_EXPIRY_MS) return null;
   return AVOID_REASONS[(values[CONDITION.avoided] as number) - 1] ?? null;
 }
+
+export const limitOf = (values: Float64Array): number =>
+  Math.max(LIMIT_MIN_COUNT, Math.round(values[CONDITION.limit] as number));

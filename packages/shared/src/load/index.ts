@@ -5,7 +5,6 @@
 import { BACKEND_SLOTS_MAX, type PoolSpec } from '../contract/index.ts';
 
 export * from './conditions.ts';
-export * from './flows.ts';
 
 /** How closely the control thread watches a backend slot. Changes of a `sampled` slot are counted, but not urgent. */
 export const LOAD_WATCH = { none: 0, sampled: 1, shared: 2 } as const;

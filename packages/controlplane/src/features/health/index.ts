@@ -13,7 +13,6 @@ import { findingOf } from '../../node/finding.ts';
 import type { Member } from '../../node/member.ts';
 import { backendKey, type ReadonlyState } from '../../state-machine/index.ts';
 import { CheckPlan } from './check-plan.ts';
-import { ExtraChecks } from './extra-checks.ts';
 import { failureFamily } from './failure-family.ts';
 import { OVERLAY_REST_MAX_MS, OVERLAY_REST_RATIO } from './limits.ts';
 import { isInDeadPool, wasDown, wasUp } from './local-verdicts.ts';
@@ -43,7 +42,6 @@ declare module '../../node/member-hooks.ts' {
     readonly healthOverlay: Overlay;
     readonly failedChecks: FailedChecks;
     readonly checkPlan: Pick<CheckPlan, 'require'>;
-    readonly extraChecks: ExtraChecks;
   }
 }
 
@@ -59,7 +57,6 @@ export function healthWith(node: NodeServices, runProbe: typeof probe): ReturnTy
   const access = { socketDirs: settings.socketDirs, log };
   const probeHere: typeof probe = (target, done) => runProbe(target, done, access);
   let failedChecks: FailedChecks | undefined;
-  let extraChecks: ExtraChecks | undefined;
   const prober = new Prober({
     probe: probeHere,
     onOpinion: (opinion) => onOpinion?.(opinion),
@@ -67,7 +64,6 @@ export function healthWith(node: NodeServices, runProbe: typeof probe): ReturnTy
     // A later feature provides the conditions, and simulations run without it.
     sinceResponseMs: (pool, id) => attached?.optionalService('conditions')?.of(pool, id)?.sinceResponseMs,
     onFailure: (pool, id) => failedChecks?.emit('failure', pool, id),
-    onPass: (pool, id, latencyMs) => extraChecks?.onPass(pool, id, latencyMs),
     ...probeReports(node),
   });
   return {
@@ -83,8 +79,6 @@ export function healthWith(node: NodeServices, runProbe: typeof probe): ReturnTy
       const plan = new CheckPlan({ host, prober, probe: probeHere, report: (opinion) => onOpinion?.(opinion) });
       const overlay = new Overlay(prober, publisher, machines.reaches.bind(machines), plan.setAlone.bind(plan));
       member.provide('checkPlan', plan);
-      extraChecks = new ExtraChecks(plan, probeHere);
-      member.provide('extraChecks', extraChecks);
       member.provide('healthOverlay', overlay);
       failedChecks = new EventEmitter();
       member.provide('failedChecks', failedChecks);

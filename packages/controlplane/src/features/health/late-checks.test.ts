@@ -23,21 +23,24 @@ const CHECKS: Record<string, { ok: boolean; code?: string; sinceMs?: number; res
 };
 
 /** Runs the checks, and returns each opinion that the prober reports with the number of its check. */
-async function reportsOf(checks: string, health: object = {}): Promise<string> {
+async function reportsOf(checks: string, health: object = {}, peerCheck?: string): Promise<string> {
   const log = new TestLog();
   log.join('n1');
-  const document = sampleDocument(1, { health: { intervalMs: 50, timeoutMs: 20, ...health } });
+  const document = sampleDocument(peerCheck === undefined ? 1 : 2, {
+    health: { intervalMs: 50, timeoutMs: 20, ...health },
+  });
   expect(log.run({ type: 'config.replace', document }).ok).toBe(true);
   const script = checks.split(' ').map((name) => CHECKS[name]!);
   const reports: string[] = [];
   const { promise, resolve } = Promise.withResolvers<void>();
   let count = 0;
   const prober = new Prober({
-    onOpinion: ({ ok, failure, isLate }) =>
+    onOpinion: ({ ok, failure, isLate, backend }) =>
+      backend === 'b1' &&
       reports.push([count, ok ? 'up' : 'down', failure, isLate && 'late'].filter(Boolean).join(' ')),
     sinceResponseMs: () => script[count - 1]?.sinceMs,
-    probe(_target, done) {
-      const check = script[count++];
+    probe(target, done) {
+      const check = target.backend === 'b1' ? script[count++] : CHECKS[peerCheck ?? ''];
       const immediate = setImmediate(() =>
         check ? done({ ...check, latencyMs: 1, detail: '' }, check.code) : resolve(),
       );
@@ -67,6 +70,16 @@ it.each([{ port: 81 }, { protocol: 'tcp', steps: [{ expect: 'OK' }] }])(
   'counts a timeout of the check %j as a failure although the backend serves requests',
   async (health) => {
     expect(await reportsOf('pass served served', health)).toBe('1 up, 3 down dead');
+  },
+);
+
+it.each([
+  ['pass', '1 up, 5 down dead late'],
+  ['served', '1 up, 4 up busy late'],
+])(
+  'if the checks of its peer are "%s", a backend that serves requests is reported as "%s"',
+  async (peerCheck, reports) => {
+    expect(await reportsOf('pass pass pass served served served', {}, peerCheck)).toBe(reports);
   },
 );
 

@@ -1,13 +1,16 @@
 /**
  * Decides what a check means that times out on the port of the traffic. It waits for a worker like any request, so it
- * counts as a pass if the backend still responds to this node's requests. Taking such a backend out would only move its
- * load to the others. state/verdict-rule.ts lets that pass outweigh the timeouts of nodes that have no traffic.
+ * counts as a pass if the whole pool is that busy, and the backend's workers still respond to this node's requests. Taking
+ * such a backend out would only move its load to the others. state/verdict-rule.ts lets that pass outweigh the timeouts
+ * of nodes that have no traffic.
  */
 import type { ProbeResult, ProbeTarget } from './target.ts';
 
 export interface LateMemory {
   readonly target: ProbeTarget;
   readonly opinion: { readonly ok: boolean; readonly isLate?: true } | null;
+  /** True if the last check has passed in time. */
+  hasPassed: boolean;
   /** True if a check has failed other than by a timeout since the last pass. */
   hasOtherFailure: boolean;
   /** For how many more checks a pass is reported as late. */
@@ -49,6 +52,12 @@ export function weighLateness(
   memory.lateChecksCount = healthyAfter + RECOVERY_MARGIN_COUNT;
   const detail = `${result.detail}, but it serves requests`;
   return { ...result, ok: true, detail, isLate: true, ...(quietMs > timeoutMs && { isDoubtful: true }) };
+}
+
+/** True if at least half of the other backends pass their checks. A timeout is then the fault of this one. */
+export function doPeersPass(own: LateMemory, pool: Iterable<LateMemory>): boolean {
+  const peers = [...pool].filter((memory) => memory !== own);
+  return peers.length > 0 && 2 * peers.filter(({ hasPassed }) => hasPassed).length >= peers.length;
 }
 
 /** A check that waits for certain bytes also times out if it has received the wrong ones. */

@@ -12,7 +12,7 @@
 import { nearestAlignedMs } from '@flotilla/shared/runtime';
 import { SERVER_FULL } from './attempt.ts';
 import { type Deadline, Deadlines } from './deadlines.ts';
-import { type LateMemory, type WeighedResult, weighLateness } from './late-checks.ts';
+import { doPeersPass, type LateMemory, type WeighedResult, weighLateness } from './late-checks.ts';
 import { PROBE_JITTER_RATIO, PROBE_LATE_MS } from './limits.ts';
 import { type Opinion, type OpinionMemory, type PriorHealth, UNREACHABLE_CODES, updateOpinion } from './opinion.ts';
 import { NO_SOCKET, probe } from './probe.ts';
@@ -25,7 +25,6 @@ export interface ProberOptions {
   /** Called when an opinion is first formed, when it changes, and when the reason or kind of a failure changes. */
   readonly onOpinion: (opinion: Opinion) => void;
   readonly onProbe?: (pool: string, seconds: number) => void;
-  readonly onPass?: (pool: string, backend: string, latencyMs: number) => void;
   /** Called for each failed probe, even if it changes no opinion. */
   readonly onFailure?: (pool: string, backend: string) => void;
   /** Called at most once a minute while probes are skipped because this node cannot open sockets. */
@@ -40,7 +39,7 @@ export interface ProberOptions {
   readonly hasPassed?: (pool: string, backend: string) => boolean;
   readonly isStarting?: (pool: string, backend: string) => boolean;
   readonly joining?: (pool: string, backend: string) => VerdictRow['joining'];
-  /** The time since this node's last good response from a backend of an adaptive pool. */
+  /** The time since this node's last response from a worker of a backend in an adaptive pool. */
   readonly sinceResponseMs?: (pool: string, backend: string) => number | undefined;
   /** Replaces the function that runs one probe. */
   readonly probe?: typeof probe;
@@ -182,6 +181,7 @@ export class Prober {
         kindStreak: 0,
         isFalling: false,
         role: 'unchanged',
+        hasPassed: false,
         hasOtherFailure: false,
         lateChecksCount: 0,
         next: null,
@@ -247,7 +247,6 @@ export class Prober {
         this.#recordResult(entry, result, code);
         const pool = this.#pools.get(entry.target.pool)?.values() ?? [];
         if (!UNREACHABLE_CODES.has(code ?? '')) rememberRole(entry, pool, probed.ok, code);
-        if (probed.ok) this.#options.onPass?.(entry.target.pool, entry.target.backend, probed.latencyMs);
         if (!result.ok) this.#options.onFailure?.(entry.target.pool, entry.target.backend);
         return;
       }
@@ -259,7 +258,11 @@ export class Prober {
   #weigh(entry: TargetState, probed: ProbeResult, code?: string): WeighedResult {
     if (code === SERVER_FULL) return { ...probed, ok: probed.ok || this.#hadRole(entry) };
     const { pool, backend } = entry.target;
-    return weighLateness(entry, probed, code, () => this.#options.sinceResponseMs?.(pool, backend) ?? Infinity);
+    entry.hasPassed = probed.ok;
+    return weighLateness(entry, probed, code, () => {
+      const sinceMs = this.#options.sinceResponseMs?.(pool, backend) ?? Infinity;
+      return sinceMs < Infinity && doPeersPass(entry, this.#pools.get(pool)?.values() ?? []) ? Infinity : sinceMs;
+    });
   }
 
   /** A node that has just started has no result of its own, and relies on those of the cluster. */

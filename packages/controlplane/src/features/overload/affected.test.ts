@@ -3,27 +3,23 @@ import { allocateConditions, CONDITION, CONDITION_LENGTH, ConditionTable, ownerO
 import { expect, it } from 'vitest';
 import { sampleDocument, TestLog } from '../../state-machine/testing/log.ts';
 import { affectedFamilies, findAffected, isInUse } from './affected.ts';
-import { PoolPressure } from './gauge.ts';
 
 const NOW_MS = 1_000_000;
-const AVOIDED = { avoided: 1, failures: 1, lastBadMs: NOW_MS - 300 };
+const AVOIDED = { avoided: 1, lastBadMs: NOW_MS - 300 };
 const BACKENDS: Record<string, Partial<Record<keyof typeof CONDITION, number>>> = {
   calm: {},
   failing: AVOIDED,
-  recovering: { ...AVOIDED, avoided: 2, failures: 0, lates: 0b110 },
+  recovering: { ...AVOIDED, avoided: 2, passedCount: 1 },
   expired: { ...AVOIDED, lastBadMs: 1 },
   replaced: { ...AVOIDED, owner: 1 },
-  busy: { limit: 4, isOverloaded: 1, watchedUntilMs: NOW_MS + 1 },
-  capped: { limit: 4, isOverloaded: 1, watchedUntilMs: NOW_MS + 1 },
-  measured: { limit: 4, watchedUntilMs: NOW_MS + 1 },
-  unwatched: { limit: 4, isOverloaded: 1, watchedUntilMs: NOW_MS - 1 },
+  busy: { limit: 4, overloadedUntilMs: NOW_MS + 1 },
+  relieved: { limit: 4, overloadedUntilMs: NOW_MS - 1 },
 };
 
 function affected() {
   const table = new ConditionTable(allocateConditions(Object.keys(BACKENDS).length));
   const backends = Object.entries(BACKENDS).map(([id, values], slot) => {
-    const abilities = { isMeasurable: true, usesLimit: id !== 'capped' };
-    const backend = { pool: 'api', id, host: 'h', port: 80, slot, pressure: new PoolPressure(), ...abilities };
+    const backend = { pool: 'api', id, host: 'h', port: 80, slot };
     for (const [name, value] of Object.entries({ owner: ownerOf('api', backend), ...values }))
       table.values[slot * CONDITION_LENGTH + CONDITION[name as keyof typeof CONDITION]] = value;
     return backend;

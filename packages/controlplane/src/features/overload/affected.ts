@@ -26,11 +26,11 @@ export function findAffected(
   for (const backend of backends) {
     // A calm backend costs only these two reads, and not the hash that identifies the owner of its slot.
     const start = backend.slot * CONDITION_LENGTH;
-    if (table.values[start + CONDITION.avoided] === 0 && table.values[start + CONDITION.limit] === 0) continue;
+    const isOverloaded = (table.values[start + CONDITION.overloadedUntilMs] as number) > nowMs;
+    if (table.values[start + CONDITION.avoided] === 0 && !isOverloaded) continue;
     const values = table.of(backend.pool, backend);
     if (values === null) continue;
-    const { avoided, limit: measured } = conditionOf(values, nowMs);
-    const limit = backend.usesLimit ? measured : null;
+    const { avoided, limit } = conditionOf(values, nowMs);
     if (avoided === null && limit === null) continue;
     const badAgoMs = avoided === null ? null : badAgoMsOf(values, nowMs);
     found.push({ pool: backend.pool, backend: backend.id, avoided, badAgoMs, limit });
@@ -48,7 +48,7 @@ export function isInUse(state: ReadonlyState, { pool, backend }: Pick<AffectedBa
 }
 
 function badAgoMsOf(values: Float64Array, nowMs: number): number | null {
-  const isLatestBad = ((values[CONDITION.failures] as number) | (values[CONDITION.lates] as number)) & 1;
+  const isLatestBad = values[CONDITION.passedCount] === 0;
   return isLatestBad ? Math.max(0, Math.round(nowMs - (values[CONDITION.lastBadMs] as number))) : null;
 }
 
@@ -76,7 +76,7 @@ export function affectedFamilies(affected: readonly AffectedBackend[]): Family[]
     {
       name: limitName,
       type: 'gauge',
-      help: 'While a backend has no free worker: the number of open requests above which this node queues.',
+      help: 'While a backend has no free worker: the number of pending requests above which this node queues.',
       lines: affected.flatMap(({ pool, backend, limit }) =>
         limit === null ? [] : sample(limitName, { pool, backend }, limit),
       ),

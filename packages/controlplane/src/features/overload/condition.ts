@@ -1,13 +1,13 @@
 /** What other features can read about a backend of an adaptive pool. */
-import { type AffectedBackend, type AvoidReason, avoidReasonOf, CONDITION } from '@flotilla/shared';
+import { type AffectedBackend, type AvoidReason, avoidReasonOf, CONDITION, limitOf } from '@flotilla/shared';
 
 /** How this node treats a backend, and why. */
 export interface BackendCondition {
   /** Why the backend gets only trial requests, or null if it gets its share. */
   readonly avoided: AvoidReason | null;
-  /** The most requests that this node sends it at a time because it has no free worker, or null. */
+  /** The most requests that this node lets it have pending because it has no free worker, or null. */
   readonly limit: number | null;
-  /** The time since it last began a response that was no failure. Infinity if it never has. */
+  /** The time since one of its workers last began a response that was no failure. Infinity if it never has. */
   readonly sinceResponseMs: number;
 }
 
@@ -19,11 +19,11 @@ export interface Conditions {
 }
 
 export function conditionOf(values: Float64Array, nowMs: number): BackendCondition {
-  const isWatched = (values[CONDITION.watchedUntilMs] as number) > nowMs;
+  const isOverloaded = (values[CONDITION.overloadedUntilMs] as number) > nowMs;
   const respondedMs = values[CONDITION.respondedMs] as number;
   return {
     avoided: avoidReasonOf(values, nowMs),
-    limit: (isWatched && values[CONDITION.isOverloaded] && values[CONDITION.limit]) || null,
+    limit: isOverloaded ? limitOf(values) : null,
     sinceResponseMs: respondedMs === 0 ? Infinity : Math.max(0, nowMs - respondedMs),
   };
 }

@@ -208,14 +208,14 @@ export const PoolSchema = closed(
       9,
       Type.Boolean({
         description:
-          'If true, HTTP requests avoid backends that do clearly worse than their peers, and wait in a fair queue while the backends have no free workers. A backend that serves requests stays up although its checks time out. If unset, `settings.adaptive` applies.',
+          'If true, HTTP requests avoid backends that do clearly worse than their peers, and wait in a fair queue while the backends are overloaded. If the checks of most backends time out, those that serve requests stay up. If unset, `settings.adaptive` applies.',
       }),
     ),
     reserveWorkers: sparse(
       9,
       Type.Boolean({
         description:
-          'If true, an adaptive pool keeps a path whose requests are stuck from taking the last workers, however long its clients wait. This can delay long polls and reports. By default, it does so only briefly, or while clients give up.',
+          'If true, an adaptive pool keeps a path whose requests are stuck from taking the last workers, however long its clients wait. This can delay long polls and reports. By default, no request waits because of its path.',
       }),
     ),
     affinity: orNull(AffinitySchema),
@@ -287,6 +287,13 @@ export const PoolSchema = closed(
                 'The number of retries per ten seconds and proxy thread that are allowed regardless of `budgetRatio`.',
             }),
             3,
+          ),
+          hedge: sparse(
+            10,
+            Type.Boolean({
+              description:
+                'If true, an adaptive pool also sends a GET, HEAD or OPTIONS to a second backend if it is late at one that is avoided or has stopped responding. Such a request can run twice, so it must have no effect. It needs `reset` in `on`.',
+            }),
           ),
         },
         'When and how often failed requests are retried.',

@@ -110,6 +110,7 @@ export function Details({ failure: { node, time, access } }: { failure: FailedRe
         )}
         {access.method !== undefined && <Fact name="Retries">{attempts === 0 ? 'None' : attempts}</Fact>}
         {durationMs !== undefined && <Fact name="Duration">{latency(durationMs)}</Fact>}
+        <TextFact name="Queued because of" text={access.queueReason} />
         {bytesIn !== undefined && bytesOut !== undefined && (
           <Fact name="Size">{`${count(bytesIn, 'byte')} received, ${count(bytesOut, 'byte')} sent`}</Fact>
         )}

@@ -1,0 +1,67 @@
+/** The nodes in front of a simulated site, each with the real policy of its proxy threads. No backend is ever marked down. */
+import {
+  affinitySpec,
+  backendSpec,
+  type ModelClient,
+  ModelThread,
+  poolSpec,
+  seededRandom,
+} from '@flotilla/dataplane/testing';
+import {
+  allocateConditions,
+  allocateQuotas,
+  type BackendEvent,
+  ConditionTable,
+  openQuotas,
+  type PoolSpec,
+} from '@flotilla/shared';
+import type { Agenda } from '../agenda.ts';
+import type { Site } from './site.ts';
+
+const THREAD_TICK_MS = 20;
+
+export class SimulatedCluster {
+  readonly events: BackendEvent[] = [];
+  readonly #agenda: Agenda;
+  readonly #pool: PoolSpec;
+  readonly #nodes: ModelThread[][];
+
+  constructor(agenda: Agenda, site: Site, seed: number) {
+    this.#agenda = agenda;
+    const backends = site.servers.map((_, slot) => backendSpec(`b${slot}`, { slot }));
+    const affinity = site.hasSessions ? affinitySpec() : null;
+    this.#pool = poolSpec('app', { adaptive: true, backends, affinity, ...site.pool });
+    this.#nodes = Array.from({ length: site.nodes }, (_, node) => this.#startNode(site.threads, seed * 100 + node));
+  }
+
+  /** A connection always leads to the same thread. Returns a function with which the client leaves. */
+  request(connection: number, client: ModelClient): () => void {
+    const threads = this.#nodes[connection % this.#nodes.length] as ModelThread[];
+    return (threads[Math.floor(connection / this.#nodes.length) % threads.length] as ModelThread).request(client);
+  }
+
+  /** Tells the nodes that the first backend has just come up. */
+  noteStart(): void {
+    const { id, weight, state, verdict } = this.#pool.backends[0]!;
+    for (const thread of this.#nodes.flat())
+      thread.update({ pool: 'app', id, weight, state, verdict, upSinceMs: this.#agenda.nowMs });
+  }
+
+  #startNode(threadsCount: number, seed: number): ModelThread[] {
+    const [agenda, pool] = [this.#agenda, this.#pool];
+    const random = seededRandom(seed);
+    const shared = {
+      table: new ConditionTable(allocateConditions(pool.backends.length)),
+      inFlight: new Int32Array(pool.backends.length),
+      quotas: openQuotas(allocateQuotas()),
+      onRelease: (): void => threads.forEach((thread) => thread.serve()),
+      report: (event: BackendEvent): void => void this.events.push(event),
+    };
+    const threads: ModelThread[] = Array.from({ length: threadsCount }, () => {
+      const thread = new ModelThread({ ...shared, pool, nowMs: () => agenda.nowMs, random });
+      agenda.after(random() * THREAD_TICK_MS, () => agenda.every(THREAD_TICK_MS, () => thread.tick()));
+      return thread;
+    });
+    return threads;
+  }
+}
