@@ -85,8 +85,12 @@ test('holds no request while the backend serves in time, however many are open a
   site.serve = (arrival) => site.render(arrival);
   await site.callMany(60, (index) => ({ client: `10.0.0.${index}` }));
   site.serve = (arrival) => arrival.path === '/' && site.render(arrival);
-  for (let round = 0; round < 40; round++) {
-    await site.open({ path: '/first-poll', client: '10.9.9.9' });
+  for (let round = 0; round < 4; round++) {
+    for (let count = 1; count <= 10; count++) {
+      site.call({ path: '/first-poll', client: '10.9.9.9' });
+      await until('the request', () => site.inFlightCount + site.waitingCount === 10 * round + count);
+      expect(site.waitingCount).toBe(0);
+    }
     await site.call().result;
   }
   expect([site.inFlightCount, site.hasBacklog, site.proxy.backendEvents]).toEqual([40, false, []]);
