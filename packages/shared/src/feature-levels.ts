@@ -244,9 +244,7 @@ export const FEATURE_LEVELS = [
     level: 10,
     version: '0.8.0',
     commit: null,
-    features: {
-      hedging: 'A pool can send a late request to a second backend.',
-    },
+    features: {},
     shims: [],
     fallbacks: [],
   },

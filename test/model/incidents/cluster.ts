@@ -14,11 +14,25 @@ import {
   ConditionTable,
   openQuotas,
   type PoolSpec,
+  type Quotas,
 } from '@flotilla/shared';
 import type { Agenda } from '../agenda.ts';
 import type { Site } from './site.ts';
 
 const THREAD_TICK_MS = 20;
+const SERVERS_MAX_COUNT = 64;
+const CONDITIONS_BYTES = allocateConditions(SERVERS_MAX_COUNT).byteLength;
+const QUOTAS_BYTES = allocateQuotas().byteLength;
+
+/** Shared memory does not trigger a garbage collection, so thousands of runs would fill the machine. */
+const unshared = (bytes: number): SharedArrayBuffer => new ArrayBuffer(bytes) as unknown as SharedArrayBuffer;
+
+/** `onRelease` replaces the notifications. A real wait would never end in virtual time, and would keep its run in memory. */
+function simulatedQuotas(): Quotas {
+  const quotas = openQuotas(unshared(QUOTAS_BYTES));
+  quotas.connections.released = () => new Promise(() => {});
+  return quotas;
+}
 
 export class SimulatedCluster {
   readonly events: BackendEvent[] = [];
@@ -51,9 +65,9 @@ export class SimulatedCluster {
     const [agenda, pool] = [this.#agenda, this.#pool];
     const random = seededRandom(seed);
     const shared = {
-      table: new ConditionTable(allocateConditions(pool.backends.length)),
+      table: new ConditionTable(unshared(CONDITIONS_BYTES)),
       inFlight: new Int32Array(pool.backends.length),
-      quotas: openQuotas(allocateQuotas()),
+      quotas: simulatedQuotas(),
       onRelease: (): void => threads.forEach((thread) => thread.serve()),
       report: (event: BackendEvent): void => void this.events.push(event),
     };

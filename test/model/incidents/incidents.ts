@@ -22,6 +22,8 @@ export interface Incident {
    * addresses for expensive paths or for the visitors' own.
    */
   readonly flood?: 'client' | 'path' | 'spread' | 'spread-pages';
+  /** On asynchronous servers, a wanted client asks for pages that take twelve times as long as usual, and for as many as all visitors. */
+  readonly hasHeavyCustomer?: boolean;
   /** A wanted client sends this many requests at once, and waits for them. */
   readonly batchCount?: number;
 }
@@ -33,6 +35,7 @@ export const INCIDENTS = {
   errors: { faults: { failingRatio: 1 } },
   flaky: { faults: { failingRatio: 0.4 } },
   'failing-posts': { faults: { failsPosts: true } },
+  'failing-reports': { faults: { failsReports: true } },
   'lost-files': { faults: { hasLostFiles: true } },
   restart: { restarts: true },
   pause: { pauseMs: 4_000 },
@@ -51,6 +54,7 @@ export const INCIDENTS = {
   'path-flood': { flood: 'path' },
   'spread-crawler': { flood: 'spread' },
   'spread-page-crawler': { flood: 'spread-pages' },
+  'heavy-customer': { hasHeavyCustomer: true },
   batch: { batchCount: 100 },
 } satisfies Record<string, Incident>;
 export type IncidentName = keyof typeof INCIDENTS;

@@ -16,7 +16,14 @@ export interface Job {
   readonly status: number;
 }
 
-const HEALTHY = { slowdown: 1, hangs: false, failingRatio: 0, failsPosts: false, hasLostFiles: false };
+const HEALTHY = {
+  slowdown: 1,
+  hangs: false,
+  failingRatio: 0,
+  failsPosts: false,
+  failsReports: false,
+  hasLostFiles: false,
+};
 
 export class Server {
   /** What an incident changes. */
@@ -37,10 +44,11 @@ export class Server {
   }
 
   serve({ type, workMs, needsWorker, status }: Job, respond: (status: number) => void): void {
-    const { failingRatio, failsPosts, hasLostFiles } = this.faults;
+    const { failingRatio, failsPosts, failsReports, hasLostFiles } = this.faults;
     const fails = needsWorker && (this.#seenCount++ * GOLDEN_RATIO) % 1 < failingRatio;
     if (hasLostFiles) this.#agenda.after(NETWORK_MS, () => respond(404));
-    else if (fails || (failsPosts && type === 'post')) this.#agenda.after(NETWORK_MS, () => respond(500));
+    else if (fails || (failsPosts && type === 'post') || (failsReports && type === 'report'))
+      this.#agenda.after(NETWORK_MS, () => respond(500));
     else if (!needsWorker) this.#agenda.after(NETWORK_MS + workMs, () => respond(status));
     else {
       this.#backlog.push({ workMs, done: () => respond(status) });

@@ -117,6 +117,7 @@ class Simulation {
           this.#agenda.at(atMs, () => server.pause(repeatedPauseMs));
     for (let id = 0; id < batchCount; id++)
       this.#visit(visitor(id, 'batch', '10.3.0.1'), { ...this.#demand('page', id, random), timeoutMs: PATIENT_MS });
+    if (this.#incident.hasHeavyCustomer === true && this.#site.isAsync) this.#askForMuch(random, 0);
     if (flood === 'client' || flood === 'path') this.#keepConnections(flood);
     else if (flood !== undefined) this.#crawl(flood === 'spread', random, 0);
   }
@@ -180,6 +181,14 @@ class Simulation {
         tally.delayMs += isServed ? Math.max(0, this.#agenda.nowMs - sentMs - workMs) : this.#site.timeoutMs;
       }
     });
+  }
+
+  #askForMuch(random: () => number, id: number): void {
+    const demand = this.#demand('page', id, random);
+    const workMs = 12 * this.#site.pageMs * (0.5 + random());
+    this.#visit(visitor(id, 'customer', '10.3.0.1'), { ...demand, workMs, timeoutMs: PATIENT_MS });
+    if (this.#isDuring)
+      this.#agenda.after(1 / (this.#pagesPerMs * this.#site.load), () => this.#askForMuch(random, id + 1));
   }
 
   #floodDemand(path: string, workMs: number, timeoutMs: number): Demand {

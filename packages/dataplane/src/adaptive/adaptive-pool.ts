@@ -110,19 +110,27 @@ export class AdaptivePool implements AvoidanceHost {
     return this.table[this.cell + POOL.latencyMs] as number;
   }
 
-  /** Takes a response that has overtaken all others. After a slow one, the next evidence will also take a while. */
-  noteMeasurement(lacksWorkers: boolean, latencyMs: number): void {
+  /** Takes a request of no flood that has waited this long for a worker. After a long wait, the next evidence also takes a while. */
+  noteShortage(waitedMs: number): void {
     const { table, cell, hasBacklog } = this;
-    const untilMs = this.nowMs + MEMORY_MS + latencyMs;
-    approach(table, cell + POOL.latencyMs, latencyMs, SMOOTHING_RATIO);
-    if (lacksWorkers) table[cell + POOL.shortageUntilMs] = untilMs;
-    // A backlog lasts until the queue is empty. Otherwise its end would send the whole queue to the backends.
-    const isLimiting = hasBacklog && this.waitingCount > 0;
-    if (!isLimiting && !(lacksWorkers && this.usageRatio > SURGE_RATIO)) return;
+    const untilMs = this.nowMs + MEMORY_MS + waitedMs;
+    table[cell + POOL.shortageUntilMs] = untilMs;
+    if (this.usageRatio <= SURGE_RATIO) return;
+    if (!hasBacklog) table[cell + POOL.grownLatencyMs] = Infinity;
     table[cell + POOL.backlogUntilMs] = untilMs;
-    if (!hasBacklog) table[cell + POOL.grownLatencyMs] = GROWTH_RATIO * latencyMs;
-    else if (lacksWorkers && latencyMs > (table[cell + POOL.grownLatencyMs] as number))
-      table[cell + POOL.grownLatencyMs] = 0;
+  }
+
+  /** Takes a response that has overtaken all others. */
+  noteMeasurement(showsShortage: boolean, latencyMs: number): void {
+    const { table, cell } = this;
+    approach(table, cell + POOL.latencyMs, latencyMs, SMOOTHING_RATIO);
+    if (showsShortage) this.noteShortage(latencyMs);
+    if (!this.hasBacklog) return;
+    // A backlog lasts until the queue is empty. Otherwise its end would send the whole queue to the backends.
+    if (this.waitingCount > 0) table[cell + POOL.backlogUntilMs] = this.nowMs + MEMORY_MS + latencyMs;
+    const grownMs = table[cell + POOL.grownLatencyMs] as number;
+    if (showsShortage && grownMs === Infinity) table[cell + POOL.grownLatencyMs] = GROWTH_RATIO * latencyMs;
+    else if (showsShortage && latencyMs > grownMs) table[cell + POOL.grownLatencyMs] = 0;
   }
 
   /** The usage as a multiple of the normal one. It is 0 until that is known. */

@@ -61,7 +61,8 @@ export class AdaptiveRequest extends ObservedRequest implements Steering {
 
   #avoids(backend: Backend): boolean {
     this.pool.review(backend);
-    return this.pool.avoidance.appliesTo(backend, this.kind);
+    const beginsSession = this.pool.pool.spec.affinity !== null;
+    return this.pool.avoidance.appliesTo(backend, this.kind) && (beginsSession || !this.isSparedBy(backend));
   }
 
   #isStalled({ runtime }: Backend): boolean {
@@ -91,7 +92,7 @@ export class AdaptiveRequest extends ObservedRequest implements Steering {
   get #limitReason(): QueueReason | null {
     const { pool } = this;
     if (!pool.hasBacklog || pool.usageRatio <= FLOOR_RATIO || !this.needsWorker || !this.#mayWait) return null;
-    if (!pool.hasBacklogGrown && !this.share.isFlood(this.classCell)) return null;
+    if (!pool.hasBacklogGrown && !this.isFlood) return null;
     return this.share.isClientHeavy ? 'heavy-client' : 'overload';
   }
 

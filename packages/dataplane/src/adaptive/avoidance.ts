@@ -52,6 +52,9 @@ function push(values: Float64Array, offset: number, isBad: boolean): void {
 
 export const isAvoided = ({ runtime }: Backend): boolean => runtime.record.get(CONDITION.avoided) !== 0;
 
+export const isFailing = ({ runtime }: Backend): boolean =>
+  AVOID_REASONS[runtime.record.get(CONDITION.avoided) - 1] === 'errors';
+
 /** False for a backend that has stopped doing the work, such as one that responds to everything with 404. */
 export const isComparable = (backend: Backend, kind: Kind): boolean =>
   trailingOnes(backend.runtime.record.get(shortcutsOffset(kind)) | 0) <= BAD_MIN_COUNT;
@@ -156,11 +159,11 @@ export class Avoidance {
     return this.#covers(backend, this.#host.pool.spec.affinity === null ? kind : KIND.write);
   }
 
-  /** Only the kind that went badly can show a recovery. A trial may hang, so the next one is postponed at once. */
+  /** Only the kind that went badly, or a session, can show a recovery. A trial may hang, so the next one is postponed at once. */
   takesTrial({ runtime }: Backend, kind: Kind): boolean {
     const { values } = runtime.record;
     const isDue = values[CONDITION.avoided] !== 0 && this.#host.nowMs >= (values[CONDITION.nextTrialMs] as number);
-    if (!isDue || values[CONDITION.avoidedKind] !== kind) return false;
+    if (!isDue || (values[CONDITION.avoidedKind] !== kind && this.#host.pool.spec.affinity === null)) return false;
     this.#postponeTrial(values);
     return true;
   }

@@ -1,8 +1,8 @@
 /** Follows one HTTP request in an adaptive pool, and turns its attempts into evidence about backends and classes. */
-import { CONDITION, sharedClockMs } from '@flotilla/shared';
+import { AVOIDANCE_EXPIRY_MS, CONDITION, limitOf, sharedClockMs } from '@flotilla/shared';
 import type { Backend } from '../routing/table.ts';
 import { type AdaptivePool, SWEEP_MS, type SweptRequest } from './adaptive-pool.ts';
-import { isAvoided, KIND, type Kind } from './avoidance.ts';
+import { isAvoided, isFailing, KIND, type Kind } from './avoidance.ts';
 import { measure, pendingCount } from './backlog.ts';
 import { FairShare } from './fair-share.ts';
 import { type ClassRequest, noteAdmitted, noteLongWait, noteSlowResponse, noteTimely } from './hanging-class.ts';
@@ -91,6 +91,11 @@ export abstract class ObservedRequest implements SweptRequest, classes.ClassName
     return (this.#share ??= new FairShare(this.pool, this.facts.clientIp, this.facts.host));
   }
 
+  /** The responses of a flood are no evidence of a backlog, because its requests may merely be expensive. */
+  protected get isFlood(): boolean {
+    return this.share.isFlood(this.classCell);
+  }
+
   /** Infinity if the request has no class, so that it is never late. */
   protected get usualMs(): number {
     const cell = this.classCell;
@@ -104,6 +109,13 @@ export abstract class ObservedRequest implements SweptRequest, classes.ClassName
   get #hasDeparted(): boolean {
     const { clientEndedMs, completedMs } = this.facts;
     return clientEndedMs < Infinity && clientEndedMs - completedMs >= DEPARTED_AFTER_MS;
+  }
+
+  /** True if the backend is avoided for the errors of other classes. Its share of this one would only burden its peers. */
+  protected isSparedBy(backend: Backend): boolean {
+    if (!isFailing(backend)) return false;
+    const { classCell, pool } = this;
+    return classCell >= 0 && (pool.table[classCell + CLASS.failedUntilMs] as number) < pool.nowMs;
   }
 
   // ---- events of the request ----
@@ -157,7 +169,7 @@ export abstract class ObservedRequest implements SweptRequest, classes.ClassName
     pool.remove(this);
     if (status >= 500) return this.failed(backend);
     const isShortcut = status >= 400 || (latencyMs < QUICK_MS && this.#number > 0);
-    pool.avoidance.noteResponse(backend, this.#kind, isShortcut, this.#isBad);
+    if (!this.isSparedBy(backend)) pool.avoidance.noteResponse(backend, this.#kind, isShortcut, this.#isBad);
     this.#share?.noteServed();
     if (pool.reservesWorkers && status < 400) this.#reviewClass(backend, latencyMs);
     const { table, nowMs } = pool;
@@ -167,6 +179,8 @@ export abstract class ObservedRequest implements SweptRequest, classes.ClassName
 
   /** Takes a failure that is the backend's fault: a status of 500 or more, or a broken connection or response. */
   failed(backend: Backend): void {
+    const { classCell } = this;
+    if (classCell >= 0) this.pool.table[classCell + CLASS.failedUntilMs] = this.pool.nowMs + AVOIDANCE_EXPIRY_MS;
     this.pool.avoidance.noteBad(backend, this.#kind, 'errors');
     this.pool.avoidance.judge(backend, this.#kind, 'errors');
   }
@@ -209,6 +223,7 @@ export abstract class ObservedRequest implements SweptRequest, classes.ClassName
       noteLongWait(pool, this.#inClass(backend));
     if (waitedMs <= classes.promptMs(usualMs) || (!this.#hasLeft && pool.isWarmingUp(backend))) return;
     if (waitedMs < MEMORY_MS && !this.#isOvertaken(backend)) this.#stall(backend, waitedMs);
+    if (isLate && !this.#isBad && this.#isStuckInBacklog(backend)) pool.noteShortage(waitedMs);
     const isClearlyLate =
       waitedMs >= BAD_AFTER_MS && waitedMs > classes.lateAfterMs(usualMs) + classes.promptMs(usualMs);
     if (this.#isBad || !(isClearlyLate || (isLate && this.#hasLeft))) return;
@@ -223,6 +238,13 @@ export abstract class ObservedRequest implements SweptRequest, classes.ClassName
     if (table[this.classCell + CLASS.owner] !== this.pattern) return;
     const untilMs = nowMs + (this.#hasLeft ? waitedMs : 2 * SWEEP_MS);
     record.set(CONDITION.stalledUntilMs, Math.max(untilMs, record.get(CONDITION.stalledUntilMs)));
+  }
+
+  /** The client may leave before the response, which would then show nothing. */
+  #isStuckInBacklog({ runtime: { record } }: Backend): boolean {
+    const { values } = record;
+    const isPending = this.#number > (values[CONDITION.servedNumber] as number);
+    return isPending && this.#aheadCount >= limitOf(values) && !this.isFlood;
   }
 
   /** True if the backend has responded to a later request. An asset says nothing about a request that needs a worker. */
@@ -245,8 +267,9 @@ export abstract class ObservedRequest implements SweptRequest, classes.ClassName
     }
     if (this.#number <= servedNumber) return;
     values[CONDITION.servedNumber] = this.#number;
-    if (usualMs < Infinity)
-      pool.noteMeasurement(measure(values, { aheadCount: this.#aheadCount, latencyMs, usualMs }), latencyMs);
+    if (usualMs === Infinity) return;
+    const measurement = { aheadCount: this.#aheadCount, latencyMs, usualMs };
+    pool.noteMeasurement(!this.isFlood && measure(values, measurement), latencyMs);
   }
 
   #reviewClass(backend: Backend, latencyMs: number): void {

@@ -47,6 +47,7 @@ test.each([
   [[5], 'quick'],
   [[5, 5, 5, 400], 'page'],
   [[200], 'page'],
+  [[2, 2, 2, 1_400, 2, 1_400, 2, 1_400, ...new Array<number>(20).fill(2)], 'page'],
   [[25_000], 'long'],
 ])('a class with the latencies %j is: %s', (latenciesMs, sort) => {
   const table = learned(latenciesMs);

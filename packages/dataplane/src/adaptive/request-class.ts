@@ -6,7 +6,6 @@
  */
 import { CLASS, CLASS_LENGTH, classCell } from './traffic-table.ts';
 import {
-  BAD_MIN_COUNT,
   LATE_MARGIN_MS,
   LATE_RATIO,
   LEARNING_COUNT,
@@ -76,9 +75,11 @@ export function findClass(table: Float64Array, { pattern, parent }: ClassNames):
 export const lateAfterMs = (usualMs: number): number => LATE_RATIO * usualMs + LATE_MARGIN_MS;
 export const promptMs = (usualMs: number): number => lateAfterMs(usualMs) / 2;
 
-/** A class ceases to be quick as soon as its requests wait in a backlog. */
+/** A class ceases to be quick as soon as its requests wait in a backlog. One of pages does not become quick by a placeholder. */
 export const isQuick = (table: Float64Array, cell: number): boolean =>
-  cell >= 0 && (table[cell + CLASS.recentMs] as number) < QUICK_MS;
+  cell >= 0 &&
+  (table[cell + CLASS.recentMs] as number) < QUICK_MS &&
+  (table[cell + CLASS.usualMs] as number) < LATE_MARGIN_MS;
 
 /** True for long polls and the like. They may need no worker, so they say nothing about a backlog and never wait for one. */
 export const isLong = (table: Float64Array, cell: number): boolean =>
@@ -91,10 +92,14 @@ export interface Sample {
   readonly isUsual: boolean;
 }
 
-/** A busy class takes one sample per tick of the clock, so that threads rarely write to the same memory. */
+/**
+ * A busy class takes one sample per tick of the clock, so that threads rarely write to the same memory. Its first samples
+ * are further apart, because the quickest responses arrive first.
+ */
 export function wantsSample(table: Float64Array, { pattern }: ClassNames, nowMs: number): boolean {
   const cell = classCell(pattern);
-  return (table[cell + CLASS.sampledMs] as number) < nowMs || table[cell + CLASS.samplesCount] !== LEARNING_COUNT;
+  const pauseMs = table[cell + CLASS.samplesCount] === LEARNING_COUNT ? 0 : LATE_MARGIN_MS;
+  return (table[cell + CLASS.sampledMs] as number) + pauseMs < nowMs;
 }
 
 export function learn(table: Float64Array, { pattern, parent }: ClassNames, sample: Sample): void {
@@ -117,7 +122,7 @@ function learnIn(table: Float64Array, hash: number, { latencyMs, nowMs, isUsual 
   approach(table, cell + CLASS.recentMs, latencyMs, SMOOTHING_RATIO);
   if (!isUsual) return;
   const usualMs = table[cell + CLASS.usualMs] as number;
-  const isLate = count >= BAD_MIN_COUNT && latencyMs > lateAfterMs(usualMs);
+  const isLate = count >= LEARNING_COUNT / 2 && latencyMs > lateAfterMs(usualMs);
   if (count < LEARNING_COUNT && !isLate) {
     approach(table, cell + CLASS.usualMs, latencyMs, 1 / (count + 1));
     table[cell + CLASS.samplesCount] = count + 1;

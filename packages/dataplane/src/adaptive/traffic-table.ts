@@ -20,7 +20,7 @@ export const POOL = {
   timeoutMs: 10,
   /** When the usage was last no multiple of the normal one. */
   calmMs: 11,
-  /** The latency above which the backlog has grown, or 0 once it has. */
+  /** The latency above which the backlog has grown: Infinity before its first response, and 0 once it has. */
   grownLatencyMs: 12,
   latencyMs: 13,
 } as const;
@@ -38,8 +38,10 @@ export const CLASS = {
   hangsUntilMs: 9,
   pauseMs: 10,
   admittedMs: 11,
+  /** Until this time, it counts as one that fails. */
+  failedUntilMs: 12,
 } as const;
-export const CLASS_LENGTH = 12;
+export const CLASS_LENGTH = 13;
 
 interface Region {
   readonly start: number;

@@ -110,6 +110,17 @@ test('good GETs do not clear a backend that fails POSTs, and it keeps its share 
   expect([bodies(await site.callMany(10, () => POST)), site.events]).toEqual([['b2'], ['b1 avoided']]);
 });
 
+test('a backend that fails one path keeps its share of the others, which do not clear it', async () => {
+  const site = await AdaptiveSite.start();
+  const pdf = (): Call => ({ path: '/pdf/1' });
+  await site.callMany(20, pdf);
+  await site.callMany(20, () => ({ path: '/items/1' }));
+  site.serve = (arrival) => arrival.respond(arrival.backend === 'b1' && arrival.path === '/pdf/1' ? 500 : 200);
+  await callUntil(site, 'b1 avoided', pdf);
+  expect(bodies(await site.callMany(40, () => ({ path: '/items/1' })))).toEqual(['b1', 'b2']);
+  expect([bodies(await site.callMany(10, pdf)), site.events]).toEqual([['b2'], ['b1 avoided']]);
+});
+
 test('good assets do not clear a backend that fails pages', async () => {
   const site = await AdaptiveSite.start();
   const asset = (): Call => ({ path: '/static/app.js' });
@@ -218,4 +229,14 @@ test('new sessions go to the peers of an avoided backend', async () => {
   failAt(site, 'b1');
   await callUntil(site, 'b1 avoided', () => ({ headers }));
   expect(bodies(await site.callMany(8))).toEqual(['b2']);
+});
+
+test('a backend that has failed POSTs gets a new session as its trial, although that begins with a GET', async () => {
+  const { site, headers } = await siteWithSessions(BOUND['a cookie']);
+  await site.callMany(20, () => POST);
+  failAt(site, 'b1');
+  await callUntil(site, 'b1 avoided', () => ({ ...POST, headers }));
+  failAt(site);
+  site.pass(TRIAL_MS);
+  expect(bodies(await site.callMany(4))).toEqual(['b1', 'b2']);
 });

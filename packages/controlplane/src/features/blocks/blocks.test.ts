@@ -1,6 +1,6 @@
 /** Tests the replicated state of blocks, its pages, and the checks before a block is proposed. */
 import { describe, expect, it } from 'vitest';
-import { BLOCK_BATCH_MAX_COUNT, BLOCKS_MAX_COUNT, LEVEL_OF, parseNetwork } from '@flotilla/shared';
+import { BLOCK_BATCH_MAX_COUNT, BLOCKS_MAX_COUNT, FEATURE_LEVEL, LEVEL_OF, parseNetwork } from '@flotilla/shared';
 import { sampleDocument, TestLog } from '../../state-machine/testing/log.ts';
 import { readAudit } from '../../state/journal.ts';
 import { AUDIT_MAX_COUNT } from '../../state/limits.ts';
@@ -126,7 +126,7 @@ describe('the checks of a block', () => {
       id: 'n2',
       replica: 'n2#1',
       version: '0',
-      featureLevel: LEVEL_OF.blocks,
+      featureLevel: FEATURE_LEVEL,
       ...addresses,
     });
     const owners = new NodeAddresses().list(state);

@@ -23,10 +23,10 @@ const CHECKS: Record<string, { ok: boolean; code?: string; sinceMs?: number; res
 };
 
 /** Runs the checks, and returns each opinion that the prober reports with the number of its check. */
-async function reportsOf(checks: string, health: object = {}, peerCheck?: string): Promise<string> {
+async function reportsOf(checks: string, health: object = {}, peerChecks: string[] = []): Promise<string> {
   const log = new TestLog();
   log.join('n1');
-  const document = sampleDocument(peerCheck === undefined ? 1 : 2, {
+  const document = sampleDocument(1 + peerChecks.length, {
     health: { intervalMs: 50, timeoutMs: 20, ...health },
   });
   expect(log.run({ type: 'config.replace', document }).ok).toBe(true);
@@ -40,7 +40,8 @@ async function reportsOf(checks: string, health: object = {}, peerCheck?: string
       reports.push([count, ok ? 'up' : 'down', failure, isLate && 'late'].filter(Boolean).join(' ')),
     sinceResponseMs: () => script[count - 1]?.sinceMs,
     probe(target, done) {
-      const check = target.backend === 'b1' ? script[count++] : CHECKS[peerCheck ?? ''];
+      const check =
+        target.backend === 'b1' ? script[count++] : CHECKS[peerChecks[Number(target.backend.slice(1)) - 2]!];
       const immediate = setImmediate(() =>
         check ? done({ ...check, latencyMs: 1, detail: '' }, check.code) : resolve(),
       );
@@ -76,10 +77,11 @@ it.each([{ port: 81 }, { protocol: 'tcp', steps: [{ expect: 'OK' }] }])(
 it.each([
   ['pass', '1 up, 5 down dead late'],
   ['served', '1 up, 4 up busy late'],
+  ['pass served', '1 up, 4 up busy late'],
 ])(
-  'if the checks of its peer are "%s", a backend that serves requests is reported as "%s"',
-  async (peerCheck, reports) => {
-    expect(await reportsOf('pass pass pass served served served', {}, peerCheck)).toBe(reports);
+  'if the checks of its peers are "%s", a backend that serves requests is reported as "%s"',
+  async (peerChecks, reports) => {
+    expect(await reportsOf('pass pass pass served served served', {}, peerChecks.split(' '))).toBe(reports);
   },
 );
 

@@ -54,10 +54,10 @@ export function weighLateness(
   return { ...result, ok: true, detail, isLate: true, ...(quietMs > timeoutMs && { isDoubtful: true }) };
 }
 
-/** True if at least half of the other backends pass their checks. A timeout is then the fault of this one. */
+/** True if most of the other backends pass their checks. A timeout is then the fault of this one. */
 export function doPeersPass(own: LateMemory, pool: Iterable<LateMemory>): boolean {
   const peers = [...pool].filter((memory) => memory !== own);
-  return peers.length > 0 && 2 * peers.filter(({ hasPassed }) => hasPassed).length >= peers.length;
+  return 2 * peers.filter(({ hasPassed }) => hasPassed).length > peers.length;
 }
 
 /** A check that waits for certain bytes also times out if it has received the wrong ones. */
