@@ -59,6 +59,9 @@ const SLOW_FILES = [
   'test/long/{kubernetes,kubernetes-address}.test.ts',
   // Upgrades from releases before the previous one
   'test/long/{divergence-upgrade,maintenance}.test.ts',
+  // BGP, the charts of the dashboard, imports and the example alerts
+  'test/long/{anycast,charts}.test.ts',
+  'test/interop/{import,outages}.test.ts',
 ];
 /** The same for `exclusive`. */
 const SLOW_EXCLUSIVE_FILE = 'test/exclusive/pacemaker-cluster.test.ts';
