@@ -13,6 +13,7 @@ import {
   LASTING_MS,
   MEMORY_MS,
   NORMAL_PERIOD_MS,
+  SAMPLE_PAUSE_MS,
   SMOOTHING_RATIO,
   SURGE_RATIO,
   USAGE_PERIOD_MS,
@@ -141,12 +142,12 @@ export class AdaptivePool implements AvoidanceHost {
     return usageOf(table, cell, nowMs) / USAGE_PERIOD_MS / (normalWorkOf(table, cell) / normalForMs);
   }
 
-  /** Adds up the work of quick requests, and returns it once per tick of the clock, so that one is charged for all. */
+  /** Adds up the work of quick requests, and returns it now and then, so that one is charged for all. */
   gatherWork(workMs: number): number {
     const totalMs = this.#gatheredMs + workMs;
-    const isDue = this.threadMs !== this.#chargedMs;
+    const isDue = this.threadMs - this.#chargedMs >= SAMPLE_PAUSE_MS;
     this.#gatheredMs = isDue ? 0 : totalMs;
-    this.#chargedMs = this.threadMs;
+    if (isDue) this.#chargedMs = this.threadMs;
     return isDue ? totalMs : 0;
   }
 

@@ -52,8 +52,8 @@ function push(values: Float64Array, offset: number, isBad: boolean): void {
 
 export const isAvoided = ({ runtime }: Backend): boolean => runtime.record.get(CONDITION.avoided) !== 0;
 
-export const isFailing = ({ runtime }: Backend): boolean =>
-  AVOID_REASONS[runtime.record.get(CONDITION.avoided) - 1] === 'errors';
+export const isFailing = (backend: Backend): boolean =>
+  isAvoided(backend) && AVOID_REASONS[backend.runtime.record.get(CONDITION.avoided) - 1] === 'errors';
 
 /** False for a backend that has stopped doing the work, such as one that responds to everything with 404. */
 export const isComparable = (backend: Backend, kind: Kind): boolean =>

@@ -11,6 +11,7 @@ import {
   LEARNING_COUNT,
   LONG_MS,
   QUICK_MS,
+  SAMPLE_PAUSE_MS,
   SMOOTHING_RATIO,
   USUAL_PERIOD_MS,
 } from './tuning.ts';
@@ -25,7 +26,8 @@ const FNV_PRIME = 0x01000193;
 const HASH_MASK = 0x3fffffff;
 
 const mix = (hash: number, code: number): number => Math.imul(hash ^ code, FNV_PRIME);
-const finish = (hash: number): number => ((hash ^ (hash >>> 15)) & HASH_MASK) | 1;
+/** No hash is 0, which marks a free cell. */
+const finish = (hash: number): number => (hash ^ (hash >>> 15)) & HASH_MASK || 1;
 
 /** `pattern` and `parent` are hashes. */
 export interface ClassNames {
@@ -93,12 +95,12 @@ export interface Sample {
 }
 
 /**
- * A busy class takes one sample per tick of the clock, so that threads rarely write to the same memory. Its first samples
+ * A busy class takes only some samples, so that threads rarely write to the same memory. Its first samples
  * are further apart, because the quickest responses arrive first.
  */
 export function wantsSample(table: Float64Array, { pattern }: ClassNames, nowMs: number): boolean {
   const cell = classCell(pattern);
-  const pauseMs = table[cell + CLASS.samplesCount] === LEARNING_COUNT ? 0 : LATE_MARGIN_MS;
+  const pauseMs = table[cell + CLASS.samplesCount] === LEARNING_COUNT ? SAMPLE_PAUSE_MS : LATE_MARGIN_MS;
   return (table[cell + CLASS.sampledMs] as number) + pauseMs < nowMs;
 }
 

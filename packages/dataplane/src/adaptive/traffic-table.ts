@@ -45,6 +45,7 @@ export const CLASS_LENGTH = 13;
 
 interface Region {
   readonly start: number;
+  /** A power of two. */
   readonly cellsCount: number;
   readonly cellLength: number;
 }
@@ -57,7 +58,7 @@ const FLOWS: Region = { start: after(CLASSES), cellsCount: 16_384, cellLength: 3
 const VISITS: Region = { start: after(FLOWS), cellsCount: 131_072, cellLength: 2 };
 
 const cellIn = ({ start, cellsCount, cellLength }: Region, hash: number): number =>
-  start + ((hash >>> 0) % cellsCount) * cellLength;
+  start + (hash & (cellsCount - 1)) * cellLength;
 
 export const poolCell = (hash: number): number => cellIn(POOLS, hash);
 export const classCell = (hash: number): number => cellIn(CLASSES, hash);

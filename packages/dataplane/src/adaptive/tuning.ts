@@ -12,6 +12,8 @@ export const LATE_MARGIN_MS = 250;
 /** The usual latency is the mean of this many first responses. Afterwards, it follows changes within about this time. */
 export const LEARNING_COUNT = 16;
 export const USUAL_PERIOD_MS = 300_000;
+/** A busy class is sampled, and its quick requests are charged, at most this often. */
+export const SAMPLE_PAUSE_MS = 10;
 /** The weight of one sample in a moving average. */
 export const SMOOTHING_RATIO = 0.25;
 /** A backlog, a stall or a client's timeout is remembered for this long. */
