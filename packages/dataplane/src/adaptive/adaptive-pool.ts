@@ -151,13 +151,18 @@ export class AdaptivePool implements AvoidanceHost {
     return isDue ? totalMs : 0;
   }
 
+  postponeNormal(): void {
+    this.table[this.cell + POOL.lastingFromMs] = this.nowMs + LASTING_MS;
+  }
+
   /** Adds work to the usage of the pool, and returns the charge for its flows. */
   charge(workMs: number): Charge {
     const { table, cell, nowMs } = this;
     // It takes seconds until a flood causes a backlog, and it must not become normal meanwhile.
-    if (this.usageRatio <= HEAVY_RATIO) table[cell + POOL.calmMs] = nowMs;
-    const surgeMs = nowMs - (table[cell + POOL.calmMs] as number);
-    const charge = { workMs, nowMs, isNormal: !this.hasBacklog && (surgeMs === 0 || surgeMs > LASTING_MS) };
+    const isCalm = this.usageRatio <= HEAVY_RATIO;
+    if (isCalm) this.postponeNormal();
+    const isLasting = nowMs > (table[cell + POOL.lastingFromMs] as number);
+    const charge = { workMs, nowMs, isNormal: !this.hasBacklog && (isCalm || isLasting) };
     const lastMs = table[cell + USAGE.atMs] || nowMs;
     addUsage(table, cell + POOL.unitFlow, { ...charge, workMs: Math.min(nowMs - lastMs, NORMAL_PERIOD_MS) });
     addUsage(table, cell, charge);

@@ -269,7 +269,10 @@ export abstract class ObservedRequest implements SweptRequest, classes.ClassName
     values[CONDITION.servedNumber] = this.#number;
     if (usualMs === Infinity) return;
     const measurement = { aheadCount: this.#aheadCount, latencyMs, usualMs };
-    pool.noteMeasurement(!this.isFlood && measure(values, measurement), latencyMs);
+    const { isFlood } = this;
+    // On a quiet site, a flood can keep the workers busy for long before it delays a visitor.
+    if (isFlood && latencyMs > classes.lateAfterMs(usualMs)) pool.postponeNormal();
+    pool.noteMeasurement(!isFlood && measure(values, measurement), latencyMs);
   }
 
   #reviewClass(backend: Backend, latencyMs: number): void {

@@ -18,8 +18,8 @@ export const POOL = {
   firstGaveUpMs: 8,
   gaveUpMs: 9,
   timeoutMs: 10,
-  /** When the usage was last no multiple of the normal one. */
-  calmMs: 11,
+  /** From this time on, a multiple of the normal usage has lasted, and becomes normal itself. */
+  lastingFromMs: 11,
   /** The latency above which the backlog has grown: Infinity before its first response, and 0 once it has. */
   grownLatencyMs: 12,
   latencyMs: 13,

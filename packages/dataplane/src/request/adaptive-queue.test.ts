@@ -335,3 +335,27 @@ test('maxConnections replaces a measured limit, and keeps its queue timeout', as
   expect((await result).headers['x-flotilla-error']).toBe('queue-timeout');
   expect(site.proxy.accessLines).toMatchObject([{ queueReason: 'max-connections' }]);
 });
+
+test('limits a flood that has had a quiet site to itself for a minute, once it delays a visitor', async () => {
+  const site = await AdaptiveSite.start({ count: 1 });
+  site.serve = (arrival) => site.render(arrival);
+  for (let index = 0; index < 20; index++) {
+    await site.call({ client: distinct(index) }).result;
+    site.pass(1_000);
+  }
+  site.serve = () => {};
+  const flood = [];
+  for (let index = 0; index < 320; index++) {
+    flood.push(await site.open({ client: '10.9.9.9' }));
+    const oldest = flood.length > 20 ? flood.shift() : undefined;
+    if (oldest === undefined) continue;
+    site.pass(100);
+    site.render(oldest.arrival);
+    await oldest.result;
+  }
+  expect(site.hasBacklog).toBe(false);
+  await site.open({ client: distinct(0) });
+  site.pass(1_000);
+  await site.enqueue({ client: '10.9.9.9' });
+  expect((await site.open({ client: distinct(1) })).arrival.isOpen).toBe(true);
+});
