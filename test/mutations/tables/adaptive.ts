@@ -62,7 +62,7 @@ const AVOIDANCE = [
   mutation(
     'excuses the timeouts of a backend whose peers pass their checks',
     'packages/controlplane/src/features/health/late-checks.ts',
-    ['return 2 * peers', 'return 0 * peers'],
+    ['return 2 * passing', 'return 0 * passing'],
     { file: 'packages/controlplane/src/features/health/late-checks.test.ts', title: 'checks of its peer' },
   ),
 ];

@@ -18,8 +18,6 @@ type Choose = (skip: (backend: Backend) => boolean) => Backend | null;
 export class AdaptiveRequest extends ObservedRequest implements Steering {
   /** While the request must wait: the same text for all that wait for the same thing. Otherwise null. */
   waitKey: string | null = null;
-  /** Why the request has last had to wait, or null. */
-  waitReason: QueueReason | null = null;
   /** False if the request can use any backend. Otherwise it has a session or a hashed key, and is never steered. */
   #isBound = true;
   #wasDiverted = false;

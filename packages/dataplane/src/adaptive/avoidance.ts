@@ -55,6 +55,9 @@ export const isAvoided = ({ runtime }: Backend): boolean => runtime.record.get(C
 export const isFailing = (backend: Backend): boolean =>
   isAvoided(backend) && AVOID_REASONS[backend.runtime.record.get(CONDITION.avoided) - 1] === 'errors';
 
+export const hasErrors = (backend: Backend, kind: Kind): boolean =>
+  badCountOf(historyOf(backend, kind, 'errors'), RECENT_COUNT) > 0;
+
 /** False for a backend that has stopped doing the work, such as one that responds to everything with 404. */
 export const isComparable = (backend: Backend, kind: Kind): boolean =>
   trailingOnes(backend.runtime.record.get(shortcutsOffset(kind)) | 0) <= BAD_MIN_COUNT;

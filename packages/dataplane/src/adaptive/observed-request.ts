@@ -1,8 +1,8 @@
 /** Follows one HTTP request in an adaptive pool, and turns its attempts into evidence about backends and classes. */
-import { AVOIDANCE_EXPIRY_MS, CONDITION, limitOf, sharedClockMs } from '@flotilla/shared';
+import { AVOIDANCE_EXPIRY_MS, CONDITION, limitOf, type QueueReason, sharedClockMs } from '@flotilla/shared';
 import type { Backend } from '../routing/table.ts';
 import { type AdaptivePool, SWEEP_MS, type SweptRequest } from './adaptive-pool.ts';
-import { isAvoided, isFailing, KIND, type Kind } from './avoidance.ts';
+import { hasErrors, isAvoided, isFailing, KIND, type Kind } from './avoidance.ts';
 import { measure, pendingCount } from './backlog.ts';
 import { FairShare } from './fair-share.ts';
 import { type ClassRequest, noteAdmitted, noteLongWait, noteSlowResponse, noteTimely } from './hanging-class.ts';
@@ -36,6 +36,8 @@ export interface ObservedAttempt {
 export abstract class ObservedRequest implements SweptRequest, classes.ClassNames {
   readonly pool: AdaptivePool;
   position = -1;
+  /** Why the request has last had to wait, or null. */
+  waitReason: QueueReason | null = null;
   pattern = 0;
   parent = 0;
   hasExtension = false;
@@ -93,7 +95,8 @@ export abstract class ObservedRequest implements SweptRequest, classes.ClassName
 
   /** The responses of a flood are no evidence of a backlog, because its requests may merely be expensive. */
   protected get isFlood(): boolean {
-    return this.share.isFlood(this.classCell);
+    // A flood that waits loses most of its share, but is still the same flood.
+    return this.share.isFlood(this.classCell) || (this.waitReason === 'heavy-client' && this.share.isClientHeavy);
   }
 
   /** Infinity if the request has no class, so that it is never late. */
@@ -111,11 +114,16 @@ export abstract class ObservedRequest implements SweptRequest, classes.ClassName
     return clientEndedMs < Infinity && clientEndedMs - completedMs >= DEPARTED_AFTER_MS;
   }
 
-  /** True if the backend is avoided for the errors of other classes. Its share of this one would only burden its peers. */
+  /** True if the backend has served this class among the errors of others. Its share of it would only burden its peers. */
   protected isSparedBy(backend: Backend): boolean {
     if (!isFailing(backend)) return false;
-    const { classCell, pool } = this;
-    return classCell >= 0 && (pool.table[classCell + CLASS.failedUntilMs] as number) < pool.nowMs;
+    const cell = this.classCell;
+    const { table, nowMs } = this.pool;
+    return (
+      cell >= 0 &&
+      (table[cell + CLASS.servedUntilMs] as number) > nowMs &&
+      (table[cell + CLASS.failedUntilMs] as number) < nowMs
+    );
   }
 
   // ---- events of the request ----
@@ -169,6 +177,8 @@ export abstract class ObservedRequest implements SweptRequest, classes.ClassName
     pool.remove(this);
     if (status >= 500) return this.failed(backend);
     const isShortcut = status >= 400 || (latencyMs < QUICK_MS && this.#number > 0);
+    if (!isShortcut && hasErrors(backend, this.#kind) && this.classCell >= 0)
+      pool.table[this.classCell + CLASS.servedUntilMs] = pool.nowMs + MEMORY_MS;
     if (!this.isSparedBy(backend)) pool.avoidance.noteResponse(backend, this.#kind, isShortcut, this.#isBad);
     this.#share?.noteServed();
     if (pool.reservesWorkers && status < 400) this.#reviewClass(backend, latencyMs);

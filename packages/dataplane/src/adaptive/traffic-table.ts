@@ -38,10 +38,11 @@ export const CLASS = {
   hangsUntilMs: 9,
   pauseMs: 10,
   admittedMs: 11,
-  /** Until this time, it counts as one that fails. */
+  /** Until these times, it counts as one that fails, and as one that is served even by a backend with errors. */
   failedUntilMs: 12,
+  servedUntilMs: 13,
 } as const;
-export const CLASS_LENGTH = 13;
+export const CLASS_LENGTH = 14;
 
 interface Region {
   readonly start: number;

@@ -116,9 +116,18 @@ test('a backend that fails one path keeps its share of the others, which do not 
   await site.callMany(20, pdf);
   await site.callMany(20, () => ({ path: '/items/1' }));
   site.serve = (arrival) => arrival.respond(arrival.backend === 'b1' && arrival.path === '/pdf/1' ? 500 : 200);
-  await callUntil(site, 'b1 avoided', pdf);
+  await callUntil(site, 'b1 avoided', (index) => ({ path: index < 2 ? '/pdf/1' : '/items/1' }));
   expect(bodies(await site.callMany(40, () => ({ path: '/items/1' })))).toEqual(['b1', 'b2']);
   expect([bodies(await site.callMany(10, pdf)), site.events]).toEqual([['b2'], ['b1 avoided']]);
+});
+
+test('a backend that fails everything gets no path, even one that has not failed yet', async () => {
+  const site = await AdaptiveSite.start();
+  await site.callMany(20, () => ({ path: '/items/1' }));
+  await site.callMany(20);
+  failAt(site, 'b1');
+  await callUntil(site, 'b1 avoided');
+  expect(bodies(await site.callMany(10, () => ({ path: '/items/1' })))).toEqual(['b2']);
 });
 
 test('good assets do not clear a backend that fails pages', async () => {

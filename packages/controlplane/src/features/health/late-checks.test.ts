@@ -75,13 +75,14 @@ it.each([{ port: 81 }, { protocol: 'tcp', steps: [{ expect: 'OK' }] }])(
 );
 
 it.each([
-  ['pass', '1 up, 5 down dead late'],
-  ['served', '1 up, 4 up busy late'],
-  ['pass served', '1 up, 4 up busy late'],
+  ['pass', 12, '1 up, 14 down dead late'],
+  ['pass', 1, '1 up, 2 up busy late'],
+  ['served', 12, '1 up, 13 up busy late'],
+  ['pass served', 12, '1 up, 13 up busy late'],
 ])(
-  'if the checks of its peers are "%s", a backend that serves requests is reported as "%s"',
-  async (peerChecks, reports) => {
-    expect(await reportsOf('pass pass pass served served served', {}, peerChecks.split(' '))).toBe(reports);
+  'if the checks of its peers are "%s" for %i rounds, a busy backend is reported as "%s"',
+  async (peerChecks, count, reports) => {
+    expect(await reportsOf(`${'pass '.repeat(count)}served served served`, {}, peerChecks.split(' '))).toBe(reports);
   },
 );
 

@@ -9,8 +9,8 @@ import type { ProbeResult, ProbeTarget } from './target.ts';
 export interface LateMemory {
   readonly target: ProbeTarget;
   readonly opinion: { readonly ok: boolean; readonly isLate?: true } | null;
-  /** True if the last check has passed in time. */
-  hasPassed: boolean;
+  /** How many checks in a row have passed in time. */
+  passedCount: number;
   /** True if a check has failed other than by a timeout since the last pass. */
   hasOtherFailure: boolean;
   /** For how many more checks a pass is reported as late. */
@@ -29,6 +29,8 @@ export interface WeighedResult extends ProbeResult {
  * if this node were faster. The margin covers a check that they still have outstanding, and the jitter.
  */
 const RECOVERY_MARGIN_COUNT = 2;
+/** For this many checks after a backend has come up, its busy peers may still work off their backlogs. */
+const SETTLING_COUNT = 4;
 
 /** `sinceResponseMs` returns the time since this node's last good response from the backend, or Infinity. */
 export function weighLateness(
@@ -54,10 +56,14 @@ export function weighLateness(
   return { ...result, ok: true, detail, isLate: true, ...(quietMs > timeoutMs && { isDoubtful: true }) };
 }
 
-/** True if most of the other backends pass their checks. A timeout is then the fault of this one. */
+/**
+ * True if most of the other backends pass their checks. A timeout is then the fault of this one. A backend that has just
+ * come up passes only because it has not had its share yet, so it does not count.
+ */
 export function doPeersPass(own: LateMemory, pool: Iterable<LateMemory>): boolean {
   const peers = [...pool].filter((memory) => memory !== own);
-  return 2 * peers.filter(({ hasPassed }) => hasPassed).length > peers.length;
+  const passing = peers.filter(({ passedCount, target }) => passedCount > target.health.healthyAfter + SETTLING_COUNT);
+  return 2 * passing.length > peers.length;
 }
 
 /** A check that waits for certain bytes also times out if it has received the wrong ones. */

@@ -181,7 +181,7 @@ export class Prober {
         kindStreak: 0,
         isFalling: false,
         role: 'unchanged',
-        hasPassed: false,
+        passedCount: 0,
         hasOtherFailure: false,
         lateChecksCount: 0,
         next: null,
@@ -258,7 +258,7 @@ export class Prober {
   #weigh(entry: TargetState, probed: ProbeResult, code?: string): WeighedResult {
     if (code === SERVER_FULL) return { ...probed, ok: probed.ok || this.#hadRole(entry) };
     const { pool, backend } = entry.target;
-    entry.hasPassed = probed.ok;
+    entry.passedCount = probed.ok ? entry.passedCount + 1 : 0;
     return weighLateness(entry, probed, code, () => {
       const sinceMs = this.#options.sinceResponseMs?.(pool, backend) ?? Infinity;
       return sinceMs < Infinity && doPeersPass(entry, this.#pools.get(pool)?.values() ?? []) ? Infinity : sinceMs;
