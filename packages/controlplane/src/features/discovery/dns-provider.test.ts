@@ -8,12 +8,12 @@ import { LOOKUP_OVERDUE_MS } from './limits.ts';
 it('polls a missing address at refreshMinMs despite a long TTL, and reports an overdue lookup', async () => {
   const server = await NameServer.start();
   onTestFinished(() => server.close());
-  server.set('pods.test', { a: ['10.0.0.1'], ttlS: 3_600 });
+  server.set('pods.test', { a: ['198.18.0.1'], ttlS: 3_600 });
   const log = new TestLog();
   log.join('n1');
   const discover = { name: 'pods.test', port: 80, servers: [server.address], refreshMaxMs: 3_600_000 };
   log.run({ type: 'config.replace', document: sampleDocument(0, { discover }) });
-  const items = [{ address: '10.0.0.2:80', priority: 0, weight: 0 }];
+  const items = [{ address: '198.18.0.2:80', priority: 0, weight: 0 }];
   log.run({ type: 'discovery.put', pool: 'api', source: 'address pods.test 80 auto', items, fault: '' });
   const provider = new DnsProvider(log);
   const results: object[] = [];
@@ -23,7 +23,32 @@ it('polls a missing address at refreshMinMs despite a long TTL, and reports an o
     provider.poll(performance.now() + 2 * LOOKUP_OVERDUE_MS);
   }
   expect(results).toMatchObject([
-    { items: [...items, { address: '10.0.0.1:80' }], error: '' },
+    { items: [...items, { address: '198.18.0.1:80' }], error: '' },
     { items: null, error: 'pods.test has no answer: the lookup takes more than 30 s' },
   ]);
+});
+
+it.each([
+  ['another address', ['198.18.0.3'], [{ address: '198.18.0.3:80' }]],
+  ['no address', [], []],
+])('looks a name up when a backend fails, and drops that if the name has %s', async (_name, addresses, remaining) => {
+  const server = await NameServer.start();
+  onTestFinished(() => server.close());
+  server.set('pods.test', { a: ['198.18.0.2'], ttlS: 600 });
+  const log = new TestLog();
+  log.join('n1');
+  const discover = { name: 'pods.test', port: 80, servers: [server.address] };
+  log.run({ type: 'config.replace', document: sampleDocument(0, { discover }) });
+  const items = [{ address: '198.18.0.2:80', priority: 0, weight: 0 }];
+  log.run({ type: 'discovery.put', pool: 'api', source: 'address pods.test 80 auto', items, fault: '' });
+  const provider = new DnsProvider(log);
+  const results: object[] = [];
+  for await (const update of provider.watch(new AbortController().signal)) {
+    if (update.type !== 'changed') continue;
+    if (results.push(...update.resources) === 2) break;
+    server.set('pods.test', { a: addresses, ttlS: 600 });
+    log.observe('n1', false, 'api/198-18-0-2-80');
+    setImmediate(() => provider.poll(performance.now() + 1_000));
+  }
+  expect(results).toMatchObject([{ items }, { items: remaining }]);
 });

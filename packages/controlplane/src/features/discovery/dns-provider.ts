@@ -10,8 +10,9 @@ import { readDiscover } from '../configuration/state/index.ts';
 import type { Provider, Update } from '../providers/index.ts';
 import { type DnsResult, presentItems } from './dns-store.ts';
 import { KnownBackends } from './known-backends.ts';
-import { LOOKUP_OVERDUE_MS, LOOKUPS_CONCURRENT_MAX, NAME_ERROR_AFTER_MS } from './limits.ts';
-import { type Answer, lookUp } from './lookup.ts';
+import { LOOKUP_OVERDUE_MS, LOOKUPS_CONCURRENT_MAX, NAME_ERROR_AFTER_MS, RECHECK_MS } from './limits.ts';
+import { type Answer, lookUp, NoAddressesError } from './lookup.ts';
+import { failingAddresses, isReusable } from './reuse.ts';
 import { discoverySource } from './state/discovery.ts';
 
 /** The lookup state of one pool. It is discarded when the term or the pool's DNS query changes. */
@@ -24,6 +25,9 @@ interface TrackedPool {
   discover: DiscoverConfig;
   dueMs: number;
   isBusy: boolean;
+  /** Describes which backends fail the checks of how many nodes, now and when the last lookup began. */
+  health: string;
+  lookedUpHealth: string;
   /** When the current series of failed or partial lookups began, or null if the last lookup succeeded in full. */
   failingSinceMs: number | null;
 }
@@ -38,6 +42,7 @@ export class DnsProvider implements Provider<DnsResult> {
   /** The configuration revision at which the pools were last scanned for DNS discovery. */
   #revision = -1;
   #poolsDigest = '';
+  #healthReadMs = -Infinity;
   #signal = AbortSignal.abort();
 
   constructor(host: Pick<ClusterHost, 'state'>) {
@@ -70,12 +75,25 @@ export class DnsProvider implements Provider<DnsResult> {
       this.#poolsDigest = digest;
     }
     this.#revision = state.meta.revision;
+    this.#readHealth(nowMs);
     for (const tracked of this.#tracked.values())
       if (nowMs - tracked.dueMs > LOOKUP_OVERDUE_MS) this.#reportOverdue(tracked);
     this.#queue = [...this.#tracked.values()]
       .filter(({ isBusy, dueMs }) => !isBusy && dueMs <= nowMs)
       .toSorted((a, b) => a.dueMs - b.dueMs);
     this.#startNext();
+  }
+
+  /** A backend that fails or returns may have lost its address, so each change of a node's check makes a lookup due. */
+  #readHealth(nowMs: number): void {
+    if (nowMs - this.#healthReadMs < RECHECK_MS) return;
+    this.#healthReadMs = nowMs;
+    for (const tracked of this.#tracked.values()) {
+      const failing = failingAddresses(this.#host.state, tracked.pool);
+      for (const address of failing.keys()) tracked.known.noteFailed(address);
+      tracked.health = [...failing].join();
+      if (tracked.health !== tracked.lookedUpHealth) tracked.dueMs = Math.min(tracked.dueMs, nowMs);
+    }
   }
 
   #track(row: PoolRow, nowMs: number): void {
@@ -94,7 +112,7 @@ export class DnsProvider implements Provider<DnsResult> {
     }
     const known = new KnownBackends(presentItems(this.#host.state, name, source));
     const fresh = { pool: name, source, known, row, discover, dueMs: nowMs, isBusy: false, failingSinceMs: null };
-    this.#tracked.set(name, fresh);
+    this.#tracked.set(name, { ...fresh, health: '', lookedUpHealth: '' });
   }
 
   #forget(pool: string): void {
@@ -119,13 +137,24 @@ export class DnsProvider implements Provider<DnsResult> {
 
   async #refresh(tracked: TrackedPool): Promise<void> {
     const { pool, discover, row } = tracked;
+    tracked.lookedUpHealth = tracked.health;
     const answer = await lookUp(discover).catch((error: unknown) => error as Error);
     // Discard the result if the term or the pool has changed. The pool is then looked up again.
     if (this.#tracked.get(pool) !== tracked || tracked.row !== row) return;
     if (answer instanceof Error) this.#reportFailure(tracked, answer);
     else this.#reportAnswer(tracked, answer);
-    const ttlMs = answer instanceof Error || tracked.known.hasMissing ? 0 : answer.ttlMs;
-    tracked.dueMs = performance.now() + Math.min(Math.max(ttlMs, discover.refreshMinMs), discover.refreshMaxMs);
+    const { known } = tracked;
+    const hasAnswer = !(answer instanceof Error);
+    const isTrusted =
+      hasAnswer &&
+      !known.hasMissing &&
+      tracked.health === '' &&
+      !answer.items.some(({ address }) => isReusable(address));
+    const pauseMs = Math.min(Math.max(isTrusted ? answer.ttlMs : 0, discover.refreshMinMs), discover.refreshMaxMs);
+    const isUrgent = hasAnswer && answer.problem === '' && known.hasDoubts;
+    tracked.dueMs = performance.now() + (isUrgent ? Math.min(RECHECK_MS, pauseMs) : pauseMs);
+    // The next regular poll may be a second away.
+    if (isUrgent) setTimeout(() => this.poll(), RECHECK_MS + 1).unref();
   }
 
   #reportAnswer(tracked: TrackedPool, answer: Answer): void {
@@ -139,8 +168,10 @@ export class DnsProvider implements Provider<DnsResult> {
     this.#report(tracked, items, errors.join('; '));
   }
 
-  #reportFailure(tracked: TrackedPool, { message }: Error): void {
-    if (this.#noteFailure(tracked)) this.#report(tracked, null, `${tracked.discover.name} has no answer: ${message}`);
+  #reportFailure(tracked: TrackedPool, error: Error): void {
+    const items = error instanceof NoAddressesError ? tracked.known.dropFailed() : null;
+    if (this.#noteFailure(tracked) || items !== null)
+      this.#report(tracked, items, `${tracked.discover.name} has no answer: ${error.message}`);
   }
 
   /** Timeouts add up if there are many targets or pools. A stored error is more specific, so it is not replaced. */

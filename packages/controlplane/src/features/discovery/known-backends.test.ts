@@ -5,7 +5,7 @@ import { MISSED_ANSWERS_MIN, ABSENCE_GRACE_MAX_MS } from './limits.ts';
 import type { Unresolved } from './lookup.ts';
 
 const LIMITS = { removeAfterMs: 30_000, maxBackends: 100 };
-const item = (last: number, priority = 0) => ({ address: `10.0.0.${last}:80`, priority, weight: 0 });
+const item = (last: number, priority = 0) => ({ address: `198.18.0.${last}:80`, priority, weight: 0 });
 /** An answer in which each address belongs to a host name of its own. */
 const answerOf = (...items: ReturnType<typeof item>[]) => ({
   items: items.map((each) => ({ ...each, target: `host of ${each.address}` })),
@@ -142,4 +142,23 @@ it('stops removing addresses once a cache that repeats each subset has brought o
   );
   expect(sizes[23]).toBe(8);
   expect(new Set(sizes.slice(24))).toEqual(new Set([12]));
+});
+
+const privateItem = (last: number) => ({ address: `172.18.0.${last}:80`, priority: 0, weight: 0 });
+
+it.each([
+  [30_000, [2, 2, 1]],
+  [45_000, [2, 2, 2]],
+])('with removeAfterMs %i, keeps this many private addresses in three quick answers: %j', (removeAfterMs, counts) => {
+  const backends = new KnownBackends([privateItem(1), privateItem(2)]);
+  const apply = (nowMs: number) => backends.applyAnswer(answerOf(privateItem(1)), nowMs, { ...LIMITS, removeAfterMs });
+  expect([0, 250, 500].map((nowMs) => apply(nowMs).items.length)).toEqual(counts);
+  expect(backends.hasDoubts).toBe(false);
+});
+
+it('removes an address that has failed with the first answer that lacks it, unless one has confirmed it', () => {
+  const backends = new KnownBackends([item(1), item(2), item(3)]);
+  for (const last of [2, 3]) backends.noteFailed(item(last).address);
+  expect(backends.applyAnswer(answerOf(item(1), item(2)), 0, LIMITS).items).toEqual([item(1), item(2)]);
+  expect(backends.applyAnswer(answerOf(item(1)), 1, LIMITS).items).toEqual([item(1), item(2)]);
 });

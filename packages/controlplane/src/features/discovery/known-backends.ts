@@ -1,11 +1,12 @@
 /**
  * Merges successive DNS answers into a stable set of backends, because servers may rotate through subsets of the
  * addresses or briefly omit one. An address is added as soon as an answer contains it, and removed once it has been
- * missing from several answers for some time. Does no I/O.
+ * missing from several answers for some time. That time is skipped if it may have a new owner. Does no I/O.
  */
-import type { DiscoverConfig } from '@flotilla/shared/schema';
+import { type DiscoverConfig, REMOVE_AFTER_DEFAULT_MS } from '@flotilla/shared/schema';
 import { MISSED_ANSWERS_MIN, ABSENCE_GRACE_MAX_MS, ABSENCE_GRACE_RATIO } from './limits.ts';
 import type { Answer, AnswerItem, Unresolved } from './lookup.ts';
+import { isReusable } from './reuse.ts';
 import type { DiscoveredItem } from './state/commands.ts';
 
 interface Known {
@@ -30,6 +31,9 @@ export class KnownBackends {
   /** The latest removals, oldest first. A cache can repeat one subset for longer than the removal delay. */
   readonly #removed = new Map<string, Known>();
 
+  /** The addresses that have failed a check since an answer last confirmed them. */
+  readonly #failed = new Set<string>();
+
   /** `present` lists the backends that are already in the replicated state. */
   constructor(present: readonly DiscoveredItem[]) {
     this.#known = new Map(
@@ -40,6 +44,28 @@ export class KnownBackends {
   /** Whether a backend is waiting for its removal, which takes further answers. */
   get hasMissing(): boolean {
     return this.#known.values().some(isMissing);
+  }
+
+  /** Whether the next answers should follow at once, because they decide about an address that may have a new owner. */
+  get hasDoubts(): boolean {
+    return (
+      this.#absenceMs === 0 &&
+      this.#known
+        .values()
+        .some((known) => isMissing(known) && known.missedCount < MISSED_ANSWERS_MIN && isReusable(known.item.address))
+    );
+  }
+
+  noteFailed(address: string): void {
+    if (this.#known.has(address)) this.#failed.add(address);
+  }
+
+  /** Takes an answer that the name has no addresses. Returns the remaining backends, or null if all remain. */
+  dropFailed(): DiscoveredItem[] | null {
+    const count = this.#known.size;
+    for (const address of this.#failed) this.#known.delete(address);
+    this.#failed.clear();
+    return this.#known.size === count ? null : [...this.#known.values()].map(({ item }) => item);
   }
 
   /** Applies an answer. Returns the resulting backends and the number of addresses ignored because of `maxBackends`. */
@@ -68,6 +94,8 @@ export class KnownBackends {
       } else if (known.targets !== null) known.item = { address, priority: record.priority, weight: record.weight };
     }
     for (const [address, known] of answered) this.#known.set(address, known);
+    for (const address of this.#failed)
+      if (answered.has(address) || !this.#known.has(address)) this.#failed.delete(address);
     // In a subset, an address returns in place of another. A rolling restart can look the same, but ends with all of them.
     if (hasNewAbsence) for (const known of returned) this.#noteReturn(known, nowMs);
     else if (returned.length > 0 && !this.hasMissing) this.#absenceMs = 0;
@@ -110,8 +138,13 @@ export class KnownBackends {
     known.missedCount++;
     // A delay of 0 means that the user wants every answer to take effect immediately.
     if (removeAfterMs === 0) return true;
+    // Whatever passes the next check of such an address may be another service.
+    if (this.#failed.has(known.item.address)) return true;
+    // Stored configurations have the default too, so only another value is taken as a wish to keep a private address.
+    const isDelayed =
+      removeAfterMs !== REMOVE_AFTER_DEFAULT_MS || this.#absenceMs > 0 || !isReusable(known.item.address);
     const removalDelayMs = Math.max(
-      removeAfterMs,
+      isDelayed ? removeAfterMs : 0,
       Math.min(this.#absenceMs * ABSENCE_GRACE_RATIO, ABSENCE_GRACE_MAX_MS),
     );
     return known.missedCount >= MISSED_ANSWERS_MIN && nowMs - known.missingSinceMs >= removalDelayMs;

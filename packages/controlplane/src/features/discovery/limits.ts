@@ -13,6 +13,8 @@ export const LOOKUP_TARGETS_CONCURRENT = 16;
 
 /** An address is removed only after it was missing from this many consecutive DNS answers. */
 export const MISSED_ANSWERS_MIN = 3;
+/** The pause between those answers if the address may have a new owner, and between two looks at the health checks. */
+export const RECHECK_MS = 250;
 /**
  * If addresses have returned after an absence, missing addresses are kept for this multiple of that absence, up to a
  * maximum.

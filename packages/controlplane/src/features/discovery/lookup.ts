@@ -38,6 +38,9 @@ interface Addresses {
   readonly failures: readonly { readonly family: IpFamily; readonly error: unknown }[];
 }
 
+/** The servers have answered that the name has no addresses, unlike in a lookup that has failed. */
+export class NoAddressesError extends Error {}
+
 const NO_ADDRESSES: Addresses = { hosts: [], ttlS: Infinity, failures: [] };
 
 /** Rejects with a message for operators if it finds no usable address, unless `allowEmpty` is set and no query failed. */
@@ -46,7 +49,8 @@ export async function lookUp(discover: DiscoverConfig): Promise<Answer> {
   if (answer.items.length > 0) return answer;
   // The resolver does not return the TTL of a negative answer.
   if (discover.allowEmpty === true && answer.unresolved.length === 0) return { ...answer, ttlMs: 0 };
-  throw new Error(answer.problem || lookupErrorText({ code: 'ENODATA' }));
+  const problem = answer.problem || lookupErrorText({ code: 'ENODATA' });
+  throw answer.unresolved.length === 0 ? new NoAddressesError(problem) : new Error(problem);
 }
 
 async function hosts(servers: NameServers, { name, port, family }: DiscoverConfig): Promise<Answer> {
@@ -87,7 +91,7 @@ async function serviceRecords(servers: NameServers, { name, port, allowEmpty }: 
     .query((resolver) => resolver.resolveSrv(name))
     .catch((error: unknown) => {
       if (allowEmpty === true && hasNoRecords(error)) return [];
-      throw new Error(lookupErrorText(error), { cause: error });
+      throw new (hasNoRecords(error) ? NoAddressesError : Error)(lookupErrorText(error), { cause: error });
     });
   // A target of "." means that the service is not available (RFC 2782).
   return answered

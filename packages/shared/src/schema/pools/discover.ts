@@ -8,6 +8,8 @@ import { closed, type CompleteStatic, oneOf, orNull, sparse, withDefault } from 
 import type { ErrorCollector } from '../language/check.ts';
 import { DISCOVERED_MAX_COUNT, DNS_SERVERS_MAX_COUNT, DURATION_MAX_MS } from '../limits.ts';
 
+export const REMOVE_AFTER_DEFAULT_MS = 30_000;
+
 /** Limits lookups to one per second, even if the records have a TTL of 0. */
 const REFRESH_MIN_MS = 1_000;
 const SERVER_MAX_CHARS = 64;
@@ -51,7 +53,9 @@ export const DiscoverSchema = closed(
       [],
     ),
     refreshMinMs: withDefault(
-      refreshMs('The minimum time between lookups, even if the records have a shorter TTL.'),
+      refreshMs(
+        'The time between lookups if the records have a shorter TTL or private addresses. A failed check causes one at once.',
+      ),
       5_000,
     ),
     refreshMaxMs: withDefault(
@@ -63,9 +67,9 @@ export const DiscoverSchema = closed(
         minimum: 0,
         maximum: DURATION_MAX_MS,
         description:
-          'A backend is removed once its address has been missing for this long and from three answers. With 0, one answer is enough.',
+          'A backend is removed once its address has been missing for this long and from three answers. With 0, or if it has failed a check, one answer is enough. With the default, a private address needs only the three answers.',
       }),
-      30_000,
+      REMOVE_AFTER_DEFAULT_MS,
     ),
     maxBackends: withDefault(
       Type.Integer({
