@@ -67,7 +67,7 @@ export const IDEMPOTENCY_KEY_MAX_BYTES = 200;
 export const PUBLISH_DELAY_MS = 2;
 /** Publishing interval under continuous changes. Each publication wakes every proxy thread. */
 export const PUBLISH_EVERY_MS = 16;
-/** If the log time of the proxy threads lags by more than this, an empty delta corrects it. */
+/** If the log time of the proxy threads is off by more than this, an empty delta corrects it. */
 export const PUBLISH_CLOCK_LAG_MS = 2_000;
 /** How long a scrape waits for the counters of the proxy threads. */
 export const COLLECT_TIMEOUT_MS = 250;

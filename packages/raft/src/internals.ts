@@ -13,7 +13,7 @@ export { FormatError } from './codec/bytes.ts';
 export { decodeBlock, encodeBlock } from './storage/records.ts';
 export { entryBytes } from './codec/entries.ts';
 export { applyChange, encodeConfEntry } from './core/conf-change.ts';
-export { type LogClock, nextStamp, noteStamp } from './core/log-time.ts';
+export { type LogClock, nextStamp, noteStamp, wallLeadOf } from './core/log-time.ts';
 export { createCore, type RaftCore } from './core/raft.ts';
 export type { Effect } from './core/effects.ts';
 export type { Event } from './core/events.ts';

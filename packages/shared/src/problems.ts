@@ -43,6 +43,7 @@ export const PROBLEM_CODES = [
   'sessions-full',
   'notification-failing',
   'proxy-blocked',
+  'clock-wrong',
   'node-healed',
   'node-warning',
   'not-configured',

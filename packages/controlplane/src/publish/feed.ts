@@ -145,7 +145,7 @@ export class Feed {
 
   changed(changes: Changes): void {
     const needsSnapshot = changes.config || changes.routingPart;
-    if (!needsSnapshot && !changes.revision && changes.backends.length === 0 && !this.#isClockBehind()) return;
+    if (!needsSnapshot && !changes.revision && changes.backends.length === 0 && !this.#isClockWrong()) return;
     this.#cached = null;
     this.#arePartsDue ||= changes.routingPart;
     if (needsSnapshot && this.#opened && this.#due !== 'all') {
@@ -172,9 +172,10 @@ export class Feed {
     return this.#opened && this.#due === null ? this.#publishedIndex : null;
   }
 
-  /** A restarted node begins with the log time on its disk, and would issue cookies that have already expired. */
-  #isClockBehind(): boolean {
-    return this.#options.state().meta.logTimeMs - performance.now() > this.#clockOffsetMs + PUBLISH_CLOCK_LAG_MS;
+  /** A restarted node begins with the log time on its disk, and would issue cookies that have already expired. Log time can also run slowly. */
+  #isClockWrong(): boolean {
+    const lagMs = this.#options.state().meta.logTimeMs - performance.now() - this.#clockOffsetMs;
+    return Math.abs(lagMs) > PUBLISH_CLOCK_LAG_MS;
   }
 
   #delay(): void {

@@ -1,19 +1,26 @@
 /** Log time on a proxy thread: the last value from the control thread, advanced by the monotonic clock. */
 
+/** A smaller difference is the delay of a message, and a larger one comes from old entries after a partition. */
+const SETBACK_MIN_MS = 1_000;
+const SETBACK_MAX_MS = 5_000;
+
 export class LogClock {
   readonly #now: () => number;
   #logTimeMs = 0;
   #atMs = 0;
+  #receivedMs = 0;
 
   constructor(now: () => number) {
     this.#now = now;
     this.#atMs = now();
   }
 
-  /** Sets the log time. Never moves it backward, even if the message was delayed. */
+  /** Sets the log time. This clock goes back only to follow a log time that advances, but more slowly. */
   set(logTimeMs: number): void {
-    const extrapolatedMs = this.nowMs();
-    this.#logTimeMs = this.#logTimeMs === 0 ? logTimeMs : Math.max(logTimeMs, extrapolatedMs);
+    const aheadMs = this.#logTimeMs === 0 ? 0 : Math.max(0, this.nowMs() - logTimeMs);
+    const isSlow = logTimeMs > this.#receivedMs && aheadMs > SETBACK_MIN_MS && aheadMs < SETBACK_MAX_MS;
+    this.#logTimeMs = isSlow ? logTimeMs : logTimeMs + aheadMs;
+    this.#receivedMs = logTimeMs;
     this.#atMs = this.#now();
   }
 

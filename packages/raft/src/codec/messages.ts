@@ -83,6 +83,9 @@ function readCommitted(reader: ByteReader): Committed {
   return { commit, commitTerm: reader.u53() };
 }
 
+const readClock = (reader: ByteReader): { readonly wallMs?: number } =>
+  reader.remaining > 0 ? { wallMs: reader.u53() } : {};
+
 export function writeMessage(writer: ByteWriter, message: Message): void {
   writer.u53(message.term);
   switch (message.type) {
@@ -97,6 +100,7 @@ export function writeMessage(writer: ByteWriter, message: Message): void {
       writer.bool(message.pre);
       writer.bool(message.granted);
       writeCommitted(writer, message);
+      if (message.wallMs !== undefined) writer.u53(message.wallMs);
       return;
     case 'append':
       writer.u53(message.prevIndex);
@@ -118,6 +122,7 @@ export function writeMessage(writer: ByteWriter, message: Message): void {
       return;
     case 'heartbeat-response':
       writer.u53(message.readSeq);
+      if (message.wallMs !== undefined) writer.u53(message.wallMs);
       return;
     case 'timeout-now':
       return;
@@ -179,7 +184,7 @@ function readBody(type: Message['type'], reader: ByteReader): Message {
     case 'vote-response': {
       const pre = reader.bool();
       const granted = reader.bool();
-      return { type, term, pre, granted, ...readCommitted(reader) };
+      return { type, term, pre, granted, ...readCommitted(reader), ...readClock(reader) };
     }
     case 'append': {
       const prevIndex = reader.u53();
@@ -204,7 +209,7 @@ function readBody(type: Message['type'], reader: ByteReader): Message {
       return { type, term, commit, readSeq: reader.u53() };
     }
     case 'heartbeat-response':
-      return { type, term, readSeq: reader.u53() };
+      return { type, term, readSeq: reader.u53(), ...readClock(reader) };
     case 'timeout-now':
       return { type, term };
     case 'busy':

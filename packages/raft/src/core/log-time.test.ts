@@ -27,3 +27,35 @@ it('advances log time after a full restart with the wall clocks set back', () =>
   clock.nowMs = 10_000;
   expect(nextStamp(clock, { stampMs: first }) - first).toBeGreaterThanOrEqual(9_990);
 });
+
+const coldClock = (wallMs: number): LogClock => ({ nowMs: 0, wallMs, wallAtMs: 0, logLeadMs: null, stampedAtMs: 0 });
+const agreeing = (leadMs: number, maySlowDown = true) => ({ lowLeadMs: leadMs, highLeadMs: leadMs, maySlowDown });
+
+it('skips an outage only as far as a majority supports, and the rest once another clock confirms it', () => {
+  const clock = coldClock(9 * HOUR_MS);
+  const undecided = { lowLeadMs: 2 * HOUR_MS, highLeadMs: 9 * HOUR_MS, maySlowDown: true };
+  expect(nextStamp(clock, { stampMs: HOUR_MS }, undecided)).toBe(2 * HOUR_MS);
+  expect(nextStamp(clock, undefined, undecided)).toBe(2 * HOUR_MS);
+  expect(nextStamp(clock, undefined, agreeing(9 * HOUR_MS))).toBe(9 * HOUR_MS);
+  expect(nextStamp(clock, undefined, agreeing(20 * HOUR_MS)), 'a later jump of all clocks').toBe(9 * HOUR_MS);
+});
+
+it.each([
+  [true, 30_000],
+  [false, 0.99 * HOUR_MS],
+])(
+  'with maySlowDown %s, log time that was an hour ahead is about %i ms ahead after 11 hours',
+  (maySlowDown, aheadMs) => {
+    const [leader, follower] = [{ ...coldClock(0), logLeadMs: HOUR_MS }, coldClock(0)];
+    let stampMs = HOUR_MS;
+    for (let nowMs = 1_000; nowMs <= 11 * HOUR_MS; nowMs += 1_000) {
+      leader.nowMs = follower.nowMs = nowMs;
+      const stepMs = nextStamp(leader, { stampMs }, agreeing(0, maySlowDown)) - stampMs;
+      if (stepMs < (nowMs < 600_000 ? 999 : 899) || stepMs > 1_000) expect.fail(`a step of ${stepMs} ms at ${nowMs}`);
+      stampMs += stepMs;
+      noteStamp(follower, { stampMs });
+      if (follower.logLeadMs !== stampMs - nowMs) expect.fail(`a new leader would jump at ${nowMs}`);
+    }
+    expect(Math.abs(stampMs - 11 * HOUR_MS - aheadMs)).toBeLessThan(30_000);
+  },
+);

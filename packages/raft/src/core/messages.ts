@@ -29,6 +29,8 @@ export interface VoteResponse {
   /** As in {@link VoteRequest}. */
   readonly commit?: Index;
   readonly commitTerm?: Term;
+  /** The sender's wall clock, which its driver adds. Versions before 0.8.0 neither send nor accept it. */
+  readonly wallMs?: number | undefined;
 }
 
 /** Replicates log entries (§5.3). An append without entries is a probe. */
@@ -76,6 +78,8 @@ export interface HeartbeatResponse {
   readonly type: 'heartbeat-response';
   readonly term: Term;
   readonly readSeq: number;
+  /** As in {@link VoteResponse}. */
+  readonly wallMs?: number | undefined;
 }
 
 /** Tells the target of a leadership transfer to start an election immediately (§3.10 of the thesis). */

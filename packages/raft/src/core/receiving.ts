@@ -9,6 +9,7 @@ import { handleAppend, handleHeartbeat } from './following.ts';
 import { noteWaiting, serveNow } from './learners.ts';
 import type { Busy, Message } from './messages.ts';
 import { send } from './outbox.ts';
+import { notePeerClock } from './peer-clocks.ts';
 import { handleForward, handleForwardConf, handleForwardResponse } from './proposals.ts';
 import { handleReadIndex, handleReadIndexResponse } from './reads.ts';
 import { handleAppendResponse, handleHeartbeatResponse } from './replication.ts';
@@ -21,6 +22,7 @@ import type { ReplicaId, Term } from './types.ts';
 export function receive(s: RaftState, from: ReplicaId, message: Message): void {
   if (from === s.self || !Number.isSafeInteger(message.term) || message.term < 1) return;
   if (message.type === 'busy') return handleBusy(s, from, message.forMs);
+  if (message.type === 'vote-response' || message.type === 'heartbeat-response') notePeerClock(s, from, message);
   if (message.type === 'heartbeat-response' && (s.leading === null || message.term < s.term)) noteWaiting(s, from);
   if (message.term > s.term && !handleHigherTerm(s, from, message)) return;
   if (message.term < s.term && !handleLowerTerm(s, from, message)) return;

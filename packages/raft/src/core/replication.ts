@@ -8,6 +8,7 @@ import { entryBytes } from './log.ts';
 import type { AppendResponse, HeartbeatResponse } from './messages.ts';
 import { send } from './outbox.ts';
 import { isHeavy, extendQuorumDeadline } from './grace-periods.ts';
+import { majorityClock } from './peer-clocks.ts';
 import type { Progress } from './progress.ts';
 import { quorumValue } from './quorum.ts';
 import { assignWaitingReads } from './reads.ts';
@@ -25,7 +26,7 @@ export interface NewEntry {
 /** Appends entries to the leader's log and replicates them. Returns the index of the first one. */
 export function appendAsLeader(s: RaftState, leading: Leadership, items: readonly NewEntry[]): Index {
   const first = s.log.lastIndex + 1;
-  const stampMs = nextStamp(s, s.log.entryAt(first - 1));
+  const stampMs = nextStamp(s, s.log.entryAt(first - 1), majorityClock(s));
   const entries: Entry[] = [];
   for (const { kind, origin, seq, data } of items) {
     // Same field order as in the codec, so that all entries share one V8 hidden class.

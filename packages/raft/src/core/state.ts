@@ -2,6 +2,7 @@
  * The state of a replica, without behavior. Each field names the files in this folder that write it. If none is named,
  * the field is set once at creation. invariants.ts checks the invariants.
  */
+import type { LogClock } from './log-time.ts';
 import { BlockedTime } from './blocked-time.ts';
 import { resolveConfig, type CoreConfig } from './config.ts';
 import type { Effect } from './effects.ts';
@@ -122,7 +123,7 @@ export interface Draft {
   release: Effect[];
 }
 
-export interface RaftState {
+export interface RaftState extends LogClock {
   /** The id of this replica. It never changes for a data directory. */
   readonly self: ReplicaId;
   readonly config: CoreConfig;
@@ -132,18 +133,8 @@ export interface RaftState {
   readonly mayVote: boolean;
   /** Selects the proposals that a leader accepts despite `diskFull`. */
   readonly isEssential: CoreOptions['isEssential'];
-  /** Monotonic time of the current event. Never decreases. Written by raft.ts. */
-  nowMs: number;
-  /** Wall-clock time at the monotonic time `wallAtMs`. Used only for timestamps. Both are written by raft.ts. */
-  wallMs: number;
-  wallAtMs: number;
-  /**
-   * Offset of log time from the monotonic clock, or null if no entry has been seen since startup. Written by
-   * log-time.ts.
-   */
-  logLeadMs: number | null;
-  /** Monotonic time at which this replica last stamped or received an entry. Written by log-time.ts. */
-  stampedAtMs: number;
+  /** The leads of the peers' wall clocks, or null for a peer of an older version. Written by peer-clocks.ts. */
+  readonly peerLeadsMs: Map<ReplicaId, number | null>;
 
   /** Latest term seen. Never decreases, and is persisted before dependent messages are sent. Written by roles.ts. */
   term: Term;
@@ -288,6 +279,9 @@ export function createState(options: CoreOptions): RaftState {
     wallAtMs: nowMs,
     logLeadMs: null,
     stampedAtMs: nowMs,
+    unconfirmedLeadMs: undefined,
+    aheadSinceMs: undefined,
+    peerLeadsMs: new Map(),
     term: Math.max(hard.term, log.lastTerm),
     vote: hard.term < log.lastTerm ? null : hard.vote,
     role: 'follower',

@@ -7,6 +7,7 @@ import { chunkKey } from '../storage/records.ts';
 import { TestCluster } from '../testing/cluster.ts';
 import { TRANSFER_TIMEOUT_MS } from './limits.ts';
 import type { RaftNode } from './raft-node.ts';
+import { systemClock } from './system.ts';
 
 let cluster: TestCluster | null = null;
 
@@ -33,6 +34,23 @@ test('three nodes form a cluster, elect a leader and commit from every node', as
   }
   await c.converged();
   expect([...leader.machine.commands].sort()).toEqual(['from n1', 'from n2', 'from n3']);
+});
+
+test('a leader that has booted with its clock hours ahead does not carry log time along', async () => {
+  const aheadMs: Record<string, number> = { n1: 0, n2: 0, n3: 0 };
+  const clock = (name: string) => ({ ...systemClock, wallMs: () => Date.now() + aheadMs[name]! });
+  const c = await start({ clock });
+  // Only the node with the longer log can win after the outage.
+  const [leader, follower] = [await c.leader(), await c.follower()];
+  await c.converged();
+  await c.kill(follower.name);
+  await leader.node.propose(bytes('before'));
+  for (const { name } of c.running) await c.kill(name);
+  aheadMs[leader.name] = 8 * 3_600_000;
+  for (const { name } of [leader, follower]) await c.startMember(name);
+  const { name, node, machine } = await c.leader();
+  await node.propose(bytes('after'));
+  expect([name, machine.stampMs <= Date.now() + 1_000]).toEqual([leader.name, true]);
 });
 
 test('reads an acknowledged write through a follower', async () => {

@@ -305,7 +305,9 @@ export class Runtime {
   /** Sends a message. Forwarded proposals that were definitely not sent are scheduled for a retry. */
   #send(effect: Extract<Effect, { type: 'send' }>): void {
     const { to, message, lane } = effect;
-    const wasSent = this.#options.transport.send(to, message, lane);
+    const hasClock = message.type === 'vote-response' || message.type === 'heartbeat-response';
+    const stamped = hasClock ? { ...message, wallMs: Math.max(0, Math.floor(this.clock.wallMs())) } : message;
+    const wasSent = this.#options.transport.send(to, stamped, lane);
     if (message.type === 'forward') {
       const seqs = message.proposals.map(({ seq }) => seq);
       this.proposals.forwarded(seqs, message.term, wasSent, this.clock.nowMs());

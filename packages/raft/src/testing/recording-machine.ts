@@ -11,6 +11,7 @@ export class RecordingMachine implements StateMachine {
   commands: string[] = [];
   /** Index of the last applied entry of any kind. */
   index = 0;
+  stampMs = 0;
   #crc = 0;
 
   apply(entries: readonly Entry[], shouldYield?: () => boolean): readonly ApplyResult[] {
@@ -26,6 +27,7 @@ export class RecordingMachine implements StateMachine {
   #applyEntry(entry: Entry): ApplyResult {
     if (entry.index !== this.index + 1) throw new Error(`entry ${entry.index} does not follow ${this.index}`);
     this.index = entry.index;
+    this.stampMs = entry.stampMs;
     if (entry.kind !== EntryKind.normal) return undefined;
     this.#crc = crc32(entry.data, this.#crc);
     this.commands.push(Buffer.from(entry.data).toString('utf8'));

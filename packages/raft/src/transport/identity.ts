@@ -29,5 +29,7 @@ export const Feature = {
   packed: 1,
   /** Accepts the `heartbeat` channel; see heartbeat-thread.ts. */
   heartbeatLane: 2,
+  /** Accepts `wallMs` in responses. */
+  clocks: 4,
 } as const;
-export const FEATURES: number = Feature.packed | Feature.heartbeatLane;
+export const FEATURES: number = Feature.packed | Feature.heartbeatLane | Feature.clocks;

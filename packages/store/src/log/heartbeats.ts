@@ -16,6 +16,8 @@ export interface Heartbeat {
   readonly appliedIndex: Index;
   /** Null if the node does not know the log time yet. */
   readonly logTimeMs: number | null;
+  /** The node's wall clock, only while it does not know the log time. Versions before 0.8.0 ignore this. */
+  readonly wallMs?: number;
   /** Recent digests of the node's state, by index. */
   readonly checkpoints: readonly (readonly [Index, string])[];
   /** The next heartbeat may be late, because of work that blocks the event loop. Written only at feature level 5. */

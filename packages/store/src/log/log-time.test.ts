@@ -17,3 +17,9 @@ it('keeps log time at the wall clock for an hour, although all timestamps arrive
   }
   expect([leader.nowMs, follower.nowMs]).toEqual([nowMs, nowMs]);
 });
+
+it('does not follow its own clock after an outage if that is ahead of its peers', () => {
+  const time = new LogTime(() => ({ nowMs: 1_000, wallMs: 8 * 3_600_000 }));
+  time.observePeers([{ logTimeMs: null, wallMs: 60_000, lastSeenMs: 500 }]);
+  expect([time.next(0), time.next(0)]).toEqual([60_500, 60_500]);
+});

@@ -85,6 +85,7 @@ export class StoreNode implements ReplicatedLog {
       status: () => ({
         appliedIndex: this.#raft.status().applied,
         logTimeMs: this.#leader.time.nowMs,
+        ...(this.#leader.time.nowMs === null && { wallMs: Date.now() }),
         checkpoints: this.#divergence.recent,
         ...(this.#leader.contention.isStarved && { isStarved: true as const }),
       }),
@@ -276,9 +277,7 @@ export class StoreNode implements ReplicatedLog {
 
   #tick(): void {
     if (this.#heartbeats.isSettled) {
-      for (const { logTimeMs, lastSeenMs } of this.#heartbeats.peers.values())
-        if (logTimeMs !== null && lastSeenMs > -Infinity)
-          this.#leader.time.observe(logTimeMs + (performance.now() - lastSeenMs));
+      this.#leader.time.observePeers(this.#heartbeats.peers.values());
       this.#leader.enableWrites();
     }
     // A node with a stalled disk still sends heartbeats, but applies nothing, so it cannot do the tasks of a leader.

@@ -10,6 +10,7 @@ import type { Member } from '../../node/member.ts';
 import { ClusterSearch } from './cluster-search.ts';
 import { Fencing } from './fencing.ts';
 import { LeaderHandover } from './handover.ts';
+import { clockFindings } from './clock-finding.ts';
 import { healedFindings, Healing } from './healing.ts';
 import { membershipLeaderTasks } from './leader-tasks.ts';
 import { leave, leavingObstacle } from './leaving.ts';
@@ -116,7 +117,12 @@ function attach(node: NodeServices, member: Member): MemberHooks {
     },
     // If only the control thread restarts, the proxy threads keep serving.
     stop: async () => (isShuttingDown ? reportStop(host, log) : undefined),
-    findings: () => healedFindings(host.state, settings.nodeId),
+    findings: () => [
+      ...healedFindings(host.state, settings.nodeId),
+      ...(member.tasks.caughtUp && member.work.condition === 'working' && host.status().quorum
+        ? clockFindings(settings.nodeId, host.state.meta.logTimeMs, Date.now())
+        : []),
+    ],
     close() {
       search.close();
       stopReturning();

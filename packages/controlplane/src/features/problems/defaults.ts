@@ -53,6 +53,7 @@ export const DEFAULTS: Readonly<Record<ProblemCode, Defaults>> = {
   'sessions-full': warning('sessions', 'Sessions may lose their backend.'),
   'notification-failing': warning('notify test', 'Clients notice nothing, but problems are not reported.'),
   'proxy-blocked': warning('blocks', 'All clients behind a blocked proxy are refused.'),
+  'clock-wrong': warning('doctor', 'Times in events, and the ends of blocks, are shown wrongly.'),
   'node-healed': warning('members', NONE),
   'node-warning': warning('doctor', NONE),
   'not-configured': planned('expose --help', 'No port is open for clients.'),
