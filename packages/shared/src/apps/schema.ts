@@ -62,7 +62,12 @@ export const AppSchema = closed(
     ),
     plainHttp: withDefault(Type.Boolean({ description: 'If true, the app is served without HTTPS.' }), false),
     httpPort: withDefault(
-      Type.Union([port('The port for HTTP and the redirect to HTTPS. If null, there is only HTTPS.'), Type.Null()]),
+      Type.Union([
+        port(
+          'The port for HTTP and the redirect to HTTPS. If null, there is only HTTPS. If a container does not publish port 80, the default is a published HTTP listener.',
+        ),
+        Type.Null(),
+      ]),
       DEFAULT_PORTS.http,
     ),
     httpsPort: withDefault(port('The port on which clients connect with TLS.'), DEFAULT_PORTS.https),

@@ -7,7 +7,7 @@ import { type Origin, originName } from './site.ts';
 export type NodePorts = Pick<ControlSettings, 'nodeId' | 'portOffset' | 'publishedPorts'>;
 
 /** Returns null if the port is not published. */
-function clientPort({ portOffset, publishedPorts = [] }: NodePorts, port: number): number | null {
+export function clientPort({ portOffset, publishedPorts = [] }: NodePorts, port: number): number | null {
   if (publishedPorts.length === 0) return port + portOffset;
   return publishedPorts.find(({ target }) => target === port + portOffset)?.published ?? null;
 }
@@ -19,9 +19,14 @@ export function publishedHttpsPort(node: NodePorts, app: App): number | undefine
   return clientPort(node, httpsPort) ?? undefined;
 }
 
+/** Returns the ports of listeners that are published, or none outside a container. */
+export function reachablePorts({ portOffset, publishedPorts = [] }: NodePorts): number[] {
+  return publishedPorts.map(({ target }) => target - portOffset);
+}
+
 export function unpublishedWarnings(node: NodePorts, { port, protocol }: ListenerRef): ErrorDetail[] {
   if (clientPort(node, port) !== null) return [];
-  const published = (node.publishedPorts ?? []).map(({ target }) => target - node.portOffset).join(', ');
+  const published = reachablePorts(node).join(', ');
   const message = `port ${port} of ${node.nodeId} is not published, so clients outside its container network cannot reach it; use one of ${published}, or publish it and add it to FLOTILLA_PUBLISHED_PORTS`;
   return [{ path: `${protocol}Port`, message }];
 }

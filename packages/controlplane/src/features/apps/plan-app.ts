@@ -5,6 +5,7 @@ import { type App, DEFAULT_PORTS, expandApp, namesOf, type Placement } from '@fl
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import { type Batch, refuseConflicts } from './batch.ts';
 import { publishedHttpsPort } from './client-ports.ts';
+import { currentListeners, refuseUnpublished, withHttpPort } from './default-ports.ts';
 import { mergeSites, undoneEdits } from './edits.ts';
 import { changedCertificate, type Keeping, withStates } from './keep-current.ts';
 import { isClosed, type MaintenanceFilter, splitMaintenance, withMaintenance } from './maintenance.ts';
@@ -41,8 +42,11 @@ export function planApp(batch: Batch, wish: Wish): Target {
     live && base ? (base === currentVersion(previous) ? live.current : siteOfVersion(previous, base)) : EMPTY_SITE;
   const appliedApp = base && appOf(base);
   const taken = takenOrigins(batch, app);
-  const placement = placeApp(batch, wish, previous);
-  const expansion = expand(batch, wish, { placement, taken, applied });
+  const current = currentListeners(batch, app, previous);
+  const placed = { ...wish, app: withHttpPort(batch, app, current) };
+  const placement = placeApp(batch, placed, previous);
+  refuseUnpublished(batch, wish, placement, current);
+  const expansion = expand(batch, placed, { placement, taken, applied });
   const fileOrigins = originsOf(expansion);
   const wanted = expandedSite(expansion, fileOrigins);
 
