@@ -37,6 +37,12 @@ it('shows the share of each client, what the figures lack, and how to block a cl
   expect(renderClients({ ...busiest(), isEstimate: false }, 'shop')).not.toMatch(/estimates|CONN/);
 });
 
+it("marks Docker's gateway, and does not suggest a block", () => {
+  const text = renderClients({ ...busiest(), gateways: ['10.0.0.9'] }, undefined);
+  expect(text).toMatch(/10\.0\.0\.9 \(gateway\).*Docker hides the addresses of clients/s);
+  expect(text).not.toContain('block ADDRESS');
+});
+
 it('names the path for which most requests wait below the clients, unless hardly any wait', () => {
   const [path] = busiest().busiestPaths;
   const withWaiting = (waitingCount: number): Busiest => ({

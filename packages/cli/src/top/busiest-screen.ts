@@ -20,9 +20,9 @@ export function fittingRowsCount(screen: 'clients' | 'paths', linesCount: number
 }
 
 export function renderClients(busiest: Busiest, host: string | undefined): string {
-  const { requestsPerSecond } = busiest;
+  const { requestsPerSecond, gateways = [] } = busiest;
   const columns: Column<BusyClient>[] = [
-    { title: 'client', get: ({ client }) => (busiest.blocked.includes(client) ? `${client} (blocked)` : client) },
+    { title: 'client', get: ({ client }) => clientText(busiest, client) },
     { title: 'req/s', get: (row) => rate(row.requestsPerSecond) },
     { title: 'share', get: (row) => percent(row.requestsPerSecond, requestsPerSecond) },
     { title: 'waiting', get: (row) => rate(row.waitingCount) },
@@ -38,8 +38,17 @@ export function renderClients(busiest: Busiest, host: string | undefined): strin
     table(busiest.clients, columns),
     '',
     ...waitingLines(busiest),
-    colors.dim(`To refuse a client on all nodes: ${FLOTILLA} block ADDRESS --for 1h`),
+    gateways.length > 0
+      ? colors.yellow(
+          `Docker hides the addresses of clients behind its gateway ${gateways.join(', ')}. A block would refuse them all.`,
+        )
+      : colors.dim(`To refuse a client on all nodes: ${FLOTILLA} block ADDRESS --for 1h`),
   ].join('\n');
+}
+
+function clientText({ blocked, gateways = [] }: Busiest, client: string): string {
+  const notes = [...(gateways.includes(client) ? ['gateway'] : []), ...(blocked.includes(client) ? ['blocked'] : [])];
+  return notes.length === 0 ? client : `${client} (${notes.join(', ')})`;
 }
 
 /** An overload leads to the screen of clients, but its cause can be a slow path that many clients request. */

@@ -1,6 +1,6 @@
 /** The response that lists the busiest clients, and the busiest, slowest and most failing paths. */
 import type { Static } from 'typebox';
-import { array, boolean, integer, nullable, number, object, string } from './fields.ts';
+import { array, boolean, integer, nullable, number, object, optional, string } from './fields.ts';
 import { peerResults } from './traffic.ts';
 
 const requestFields = {
@@ -48,6 +48,9 @@ export const BusiestSchema = object(
     slowestPaths: array(PathSchema, 'By `meanMs`. Half of them are chosen by `slowCount`.'),
     failingPaths: array(PathSchema, 'By `failuresPerSecond`. Half of them are chosen by `failedCount`.'),
     blocked: array(string(), 'Those of `clients` that a block now refuses.'),
+    gateways: optional(
+      array(string(), 'Those of `clients` behind which Docker hides the real clients. Absent before version 0.8.0.'),
+    ),
     nodes: peerResults,
   },
   'The sum over all nodes that responded.',
@@ -56,4 +59,4 @@ export const BusiestSchema = object(
 export type BusyClient = Static<typeof ClientSchema>;
 export type BusyPath = Static<typeof PathSchema>;
 /** The busiest clients and paths of a thread, a node or the cluster. */
-export type BusiestReport = Omit<Static<typeof BusiestSchema>, 'blocked' | 'nodes'>;
+export type BusiestReport = Omit<Static<typeof BusiestSchema>, 'blocked' | 'gateways' | 'nodes'>;

@@ -38,7 +38,7 @@ export function registerBlock(program: Command): void {
         duration({ minMs: BLOCK_MIN_MS, maxMs: BLOCK_MAX_MS, unitMs: 1_000 }),
       )
       .option('--reason <text>', 'note for the list and the audit trail', parseReason)
-      .option('--force', 'also block trusted proxies, and networks wider than /16 (IPv6: /32)')
+      .option('--force', "also block trusted proxies, Docker's gateway, and networks wider than /16 (IPv6: /32)")
       .action(block)
       .addHelpText(
         'after',

@@ -1,19 +1,19 @@
 /**
- * Finds the blocks that refuse a trusted proxy, with all its clients. That needs `force`, unless the proxy is trusted only
- * later, as when fail2ban has banned a CDN that `trustedProxies` lacked.
+ * Finds the blocks that refuse a trusted proxy or Docker's gateway, with all its clients. That needs `force`, unless the
+ * proxy is trusted only later, as when fail2ban has banned a CDN that `trustedProxies` lacked.
  */
 import { networksOverlap, parseNetwork } from '@flotilla/shared';
 import type { Finding } from '../../node/finding.ts';
 import type { Changes, ReadonlyState } from '../../state-machine/index.ts';
-import { type TrustedProxy, trustedProxies } from './checks.ts';
+import { type KnownProxy, knownProxies } from './checks.ts';
 
 export class BlockedProxies {
   /** Null if the configuration may have changed. */
-  #proxies: readonly TrustedProxy[] | null = null;
+  #proxies: readonly KnownProxy[] | null = null;
   /** The networks for which all blocks have been searched. That takes long, so other changes must not repeat it. */
   #searched: string | null = null;
   /** The proxy that each block overlaps, by the address of the block. */
-  readonly #found = new Map<string, TrustedProxy>();
+  readonly #found = new Map<string, KnownProxy>();
 
   reset(): void {
     this.#proxies = this.#searched = null;
@@ -31,20 +31,20 @@ export class BlockedProxies {
     if (this.#proxies === null) this.#search(state);
     const [first] = [...this.#found].filter(([address]) => state.blocks.has(address));
     if (first === undefined) return [];
-    const [address, { cidr, listener }] = first;
+    const [address, { description }] = first;
     return [
       {
         code: 'proxy-blocked',
         subject: address,
-        summary: `The block of ${address} overlaps the trusted proxies ${cidr} of listener ${listener}`,
+        summary: `The block of ${address} overlaps ${description}`,
         next: `flotilla unblock ${address}`,
       },
     ];
   }
 
   #search(state: ReadonlyState): void {
-    this.#proxies = trustedProxies(state);
-    const networks = this.#proxies.map(({ cidr, listener }) => `${listener} ${cidr}`).join();
+    this.#proxies = knownProxies(state);
+    const networks = this.#proxies.map(({ description }) => description).join();
     if (networks === this.#searched) return;
     this.#searched = networks;
     this.#found.clear();

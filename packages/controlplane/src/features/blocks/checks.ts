@@ -9,6 +9,7 @@ import {
 } from '@flotilla/shared';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import { steeringOf } from '../configuration/state/index.ts';
+import { containerGateways } from './gateways.ts';
 
 /** Shorter prefixes exceed the allocations of most providers, and are more likely a typing error. */
 const UNFORCED_MIN_BITS = { ipv4: 16, ipv6: 32 };
@@ -39,15 +40,14 @@ export function refuseNodes(networks: Networks, nodes: ReadonlyMap<string, strin
   });
 }
 
-export function refuseRisky(state: ReadonlyState, networks: Networks): void {
-  const proxies = trustedProxies(state);
+export function refuseRisky(state: ReadonlyState, networks: Networks, gateways = containerGateways()): void {
+  const proxies = knownProxies(state, gateways);
   const details: ErrorDetail[] = [];
   for (const [path, network] of networks) {
     const minBits = network.words.length === 1 ? UNFORCED_MIN_BITS.ipv4 : UNFORCED_MIN_BITS.ipv6;
     const proxy = proxies.find((item) => networksOverlap(item.network, network));
     if (network.prefixBits < minBits) details.push({ path, message: `is wider than /${minBits}` });
-    else if (proxy !== undefined)
-      details.push({ path, message: `overlaps the trusted proxies ${proxy.cidr} of listener ${proxy.listener}` });
+    else if (proxy !== undefined) details.push({ path, message: `overlaps ${proxy.description}` });
     if (details.length === NAMED_MAX_COUNT) break;
   }
   if (details.length === 0) return;
@@ -57,20 +57,25 @@ export function refuseRisky(state: ReadonlyState, networks: Networks): void {
   });
 }
 
-export interface TrustedProxy {
-  readonly cidr: string;
+/** Addresses from which the requests of many clients arrive. */
+export interface KnownProxy {
   readonly network: Network;
-  readonly listener: string;
+  readonly description: string;
 }
 
-export function trustedProxies({ listeners }: ReadonlyState): TrustedProxy[] {
+export function knownProxies({ listeners }: ReadonlyState, gateways = containerGateways()): KnownProxy[] {
   const listenerOf = new Map<string, string>();
   for (const [name, { trustedProxies: cidrs, proxyProtocol }] of listeners.entries())
     for (const cidr of [...cidrs, ...(proxyProtocol.accept ? proxyProtocol.trusted : [])]) listenerOf.set(cidr, name);
-  return [...listenerOf].flatMap(([cidr, listener]) => {
+  const trusted = [...listenerOf].flatMap(([cidr, listener]) => {
     const network = parseNetwork(cidr);
-    return network === null ? [] : { cidr, network, listener };
+    return network === null ? [] : { network, description: `the trusted proxies ${cidr} of listener ${listener}` };
   });
+  const hiding = gateways.map((network) => ({
+    network,
+    description: `the gateway ${networkText(network)}, behind which Docker hides the clients of published ports`,
+  }));
+  return [...trusted, ...hiding];
 }
 
 export function blockWarnings(state: ReadonlyState, networks: Networks, nodes: ReadonlyMap<string, string>): string[] {

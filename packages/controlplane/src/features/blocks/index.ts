@@ -10,6 +10,8 @@ import { Enforcer } from './enforcer.ts';
 import { blockView } from './list.ts';
 import { blockRoutes } from './routes.ts';
 
+export { containerGateways, withGateway } from './gateways.ts';
+
 declare module '../../node/member-hooks.ts' {
   interface MemberServices {
     readonly blocks: Enforcer;

@@ -7,6 +7,7 @@ import type { ApiContext } from '../../api/context.ts';
 import { fanOut } from '../../api/fan-out.ts';
 import { peerErrors } from '../../api/peer-errors.ts';
 import { addRoute } from '../../api/route.ts';
+import { containerGateways, withGateway } from '../blocks/index.ts';
 import { THREADS_TIMEOUT_MS, type ThreadReports } from './thread-reports.ts';
 
 const SHOWN_COUNT = 20;
@@ -46,13 +47,19 @@ export function busiestRoutes(app: FastifyInstance, context: BusiestContext, thr
       const call = { method: 'GET', path: `/v1/busiest?${query}`, timeoutMs: PEER_TIMEOUT_MS } as const;
       const [own, others] = await Promise.all([
         threads.collect(host ?? null, partLimit),
-        here ? [] : fanOut<BusiestReport>(context, request, call),
+        here ? [] : fanOut<BusiestReport & { gateways?: string[] }>(context, request, call),
       ]);
       const merged = mergeBusiest([...own.reports, ...others.flatMap(({ response }) => response ?? [])], limit);
+      const clients = merged.clients.map(({ client }) => client);
+      const gateways = new Set([
+        ...withGateway(clients, containerGateways()),
+        ...others.flatMap(({ response }) => response?.gateways ?? []),
+      ]);
       return {
         ...merged,
         missingThreadsCount: merged.missingThreadsCount + own.missingCount,
-        blocked: merged.clients.map(({ client }) => client).filter((client) => context.isBlocked(client)),
+        blocked: clients.filter((client) => context.isBlocked(client)),
+        gateways: clients.filter((client) => gateways.has(client)),
         nodes: here ? [] : peerErrors(context, others),
       };
     },

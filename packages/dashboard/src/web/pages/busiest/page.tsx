@@ -33,6 +33,7 @@ export function BusiestPage() {
 }
 
 function Tables({ data, host }: { data: Busiest; host: string }) {
+  const { gateways = [] } = data;
   const period = `the last ${duration(data.windowMs)}`;
   if (data.clients.length === 0)
     return (
@@ -45,6 +46,11 @@ function Tables({ data, host }: { data: Busiest; host: string }) {
         {data.isEstimate && ' Counts are estimates.'} In a path, <code>*</code> stands for an ID.
       </p>
       <h2>Busiest clients</h2>
+      {gateways.length > 0 && (
+        <Notice tone="warn">
+          Docker hides the addresses of clients behind its gateway {gateways.join(', ')}. A block would refuse them all.
+        </Notice>
+      )}
       <Table
         label="Busiest clients"
         columns={clientColumns(host, data.requestsPerSecond)}
