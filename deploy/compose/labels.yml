@@ -4,7 +4,10 @@
 x-node: &node
   # The node runs as an ordinary user, so it needs the group that owns the socket.
   group_add: ['${DOCKER_GID:?set it to the output of stat -c %g /var/run/docker.sock, or to 0 with Docker Desktop}']
-  volumes: ['/var/run/docker.sock:/var/run/docker.sock:ro']
+  volumes:
+    - /var/run/docker.sock:/var/run/docker.sock:ro
+    # An engine that restarts with live-restore creates a new socket, which only a mounted directory shows.
+    - /var/run:/run/engine:ro
   environment:
     FLOTILLA_DOCKER_SOCKET: /var/run/docker.sock
 

@@ -18,6 +18,8 @@ x-node: &node
   group_add: ['${DOCKER_GID:?set it to the output of stat -c %g /var/run/docker.sock}']
   volumes:
     - /var/run/docker.sock:/var/run/docker.sock:ro
+    # An engine that restarts with live-restore creates a new socket, which only a mounted directory shows.
+    - /var/run:/run/engine:ro
     - ./config.yaml:/etc/flotilla/config.yaml:ro
     - /var/lib/flotilla
   # Longer than FLOTILLA_DRAIN_MS, so that the node can shut down gracefully.

@@ -115,7 +115,11 @@ export function sampleContainers() {
   });
   return [
     container('plain', { 'flotilla.host': 'plain.test' }),
-    container('composed', { 'com.docker.compose.project': 'shop', 'com.docker.compose.service': 'cart' }),
+    container('composed', {
+      'com.docker.compose.project': 'shop',
+      'com.docker.compose.service': 'cart',
+      'com.docker.compose.oneoff': 'False',
+    }),
     container('complete', {
       'flotilla.pool': 'api',
       'flotilla.port': '8080',

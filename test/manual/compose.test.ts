@@ -1,8 +1,9 @@
 /** Runs the pages for Compose as written, on a host that has only Docker, curl and the usual text tools. */
 import { it } from 'vitest';
 import { NodeLog } from '@flotilla/shared/testing';
-// As a separate file, this suite would run beside these pages, and their nodes would see each other's containers.
+// As separate files, these suites would run beside these pages, and their nodes would see each other's containers.
 import '../containers/docker-provider.suite.ts';
+import '../containers/node-container.suite.ts';
 import { upgradeWithAndWithoutDeadNode } from '../containers/upgrade.ts';
 import { PAGE_TIMEOUT_MS, shellInCopy } from './compose-host.ts';
 import type { Step } from './page.ts';

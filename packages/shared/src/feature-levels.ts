@@ -244,7 +244,9 @@ export const FEATURE_LEVELS = [
     level: 10,
     version: '0.8.0',
     commit: null,
-    features: {},
+    features: {
+      labelCheckHosts: "The health check from a container's labels names the host of its site.",
+    },
     shims: [],
     fallbacks: [],
   },

@@ -149,3 +149,20 @@ it('keeps a container that no node watches only while it passes checks, and drai
   await far.start();
   await serves(n1, 'blog', 82);
 });
+
+it('lists an engine that restarts as planned, but one that needs an operator as a warning at once', SLOW, async () => {
+  const [engine, other] = [await startEngine(), await startEngine()];
+  const { n1 } = await startCluster({ n1: other, n2: engine, n3: other });
+  const hasSeverity = (expected: string | undefined) =>
+    until(async () => {
+      const items: { subject: string; severity: string }[] = (await n1.request('/v1/problems')).body.items;
+      expect(items.find(({ subject }) => subject === 'n2/docker')?.severity).toBe(expected);
+    });
+  await engine.stop();
+  await hasSeverity('planned');
+  engine.component = 'Podman Engine';
+  await engine.start();
+  await hasSeverity('warning');
+  engine.component = 'Engine';
+  await hasSeverity(undefined);
+});

@@ -2,6 +2,7 @@
 import type { Agent, IncomingMessage } from 'node:http';
 import { connect } from 'node:net';
 import { nodeHttp, openRequest, sendRequest } from '@flotilla/shared/runtime';
+import { currentSocket } from './socket.ts';
 
 /** The minor number of the newest API version 1.x whose fields this client was written for. */
 const KNOWN_MINOR_VERSION = 44;
@@ -57,19 +58,31 @@ export interface EngineEvent {
   readonly timeNano: number;
 }
 
+interface EngineVersion {
+  readonly ApiVersion?: string;
+  readonly MinAPIVersion?: string;
+  readonly Components?: readonly { readonly Name?: string }[] | null;
+}
+
+/** The socket belongs to an engine whose containers the provider would misread. */
+export class UnsupportedEngineError extends Error {}
+
 export class Engine {
   readonly #agent: Agent = new nodeHttp.Agent();
   readonly #timeoutMs: number;
   #baseUrl = 'http://docker';
 
   constructor(socketPath: string, timeoutMs: number) {
-    this.#agent.createConnection = () => connect({ path: socketPath });
+    this.#agent.createConnection = () => connect({ path: currentSocket(socketPath) });
     this.#timeoutMs = timeoutMs;
   }
 
   /** Selects the API version for all later requests. An engine refuses versions that are too old or too new for it. */
   async negotiate(signal: AbortSignal): Promise<void> {
-    const versions = await this.#get<{ ApiVersion?: string; MinAPIVersion?: string }>('http://docker/version', signal);
+    const versions = await this.#get<EngineVersion>('http://docker/version', signal);
+    // Podman lists every container with the network mode `host` and without its health, so requests would go to other ports.
+    if (versions.Components?.some(({ Name }) => Name === 'Podman Engine'))
+      throw new UnsupportedEngineError('the engine is Podman, which is not supported');
     const [newest, oldest] = [versions.ApiVersion, versions.MinAPIVersion ?? '1.0'].map((version = '') =>
       Number(/^1\.(\d+)$/.exec(version)?.[1]),
     );

@@ -8,11 +8,12 @@ export const dockerProvider: ProviderDefinition = {
   name: 'docker',
   scope: 'node',
   isEnabled: ({ dockerSocket = null }) => dockerSocket !== null,
-  async load({ settings }) {
+  async load({ settings, level }) {
     const { DockerProvider } = await import('./provider.ts');
     return new DockerProvider({
       socketPath: settings.dockerSocket ?? '',
       hostAddress: settings.dockerAddress ?? null,
+      level,
     });
   },
 };

@@ -6,6 +6,8 @@ import { resourceName } from '../providers/index.ts';
 const PREFIX = 'flotilla.';
 export const ENABLE_LABEL = `${PREFIX}enable`;
 export const PROJECT_LABEL = 'com.docker.compose.project';
+/** Compose sets this label on each of its containers, but on no image. */
+const ONEOFF_LABEL = 'com.docker.compose.oneoff';
 const KNOWN_LABELS = ['enable', 'pool', 'port', 'network', 'weight', 'health', 'host', 'path', 'listener'];
 const DEFAULT_LISTENER = 'web';
 const PORT_MAX = 65_535;
@@ -43,7 +45,7 @@ type RawLabels = Readonly<Record<string, string>>;
 
 export function optsIn(labels: RawLabels): boolean {
   // `docker compose run` copies the labels of the service to a container that runs another command.
-  return (labels[ENABLE_LABEL]?.toLowerCase() ?? 'false') !== 'false' && labels['com.docker.compose.oneoff'] !== 'True';
+  return (labels[ENABLE_LABEL]?.toLowerCase() ?? 'false') !== 'false' && labels[ONEOFF_LABEL] !== 'True';
 }
 
 /** Throws a `ContainerError` if a label is invalid. */
@@ -60,7 +62,9 @@ export function parseLabels(labels: RawLabels, containerName: string): Labels {
 
   const project = labels[PROJECT_LABEL];
   const service = labels['com.docker.compose.service'];
-  const identity = project === undefined || service === undefined ? [containerName] : [project, service];
+  // A container of `docker run` inherits the project and the service from an image that Compose has built.
+  const isReplica = project !== undefined && service !== undefined && labels[ONEOFF_LABEL] !== undefined;
+  const identity = isReplica ? [project, service] : [containerName];
   const pool = labels[`${PREFIX}pool`] ?? resourceName(...identity);
   if (!NAME.test(pool)) throw invalid('pool', pool, NAME_RULE);
 

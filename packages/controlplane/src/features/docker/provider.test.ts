@@ -38,8 +38,10 @@ async function watched(prepare: (engine: EngineServer) => void = () => undefined
     history,
     expectEndpoints: (...expected: string[]) =>
       until(() => expect([updates.at(-1)?.type, history().at(-1)]).toEqual(['complete', expected])),
-    expectError: (text: string) =>
-      until(() => expect(updates.at(-1)).toEqual({ type: 'error', message: expect.stringContaining(text) })),
+    expectError: (text: string, needsOperator = false) =>
+      until(() =>
+        expect(updates.at(-1)).toEqual({ type: 'error', message: expect.stringContaining(text), needsOperator }),
+      ),
   };
 }
 
@@ -141,6 +143,12 @@ describe('the Docker provider', () => {
     Object.assign(engine, { hanging: null, listing: null });
     await expectEndpoints(A_READY);
     expect(history()).not.toContainEqual([]);
+  });
+
+  it('refuses Podman and reports none of its containers', async () => {
+    const { history, expectError } = await watched((engine) => (engine.component = 'Podman Engine'));
+    await expectError('Podman, which is not supported', true);
+    expect(history()).toEqual([]);
   });
 
   it('receives the events that a hung stream has lost', async () => {

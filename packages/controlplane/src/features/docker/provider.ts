@@ -4,17 +4,22 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { errorText } from '@flotilla/shared';
 import type { Provider, Update } from '../providers/index.ts';
 import { localSubnets } from './address.ts';
-import { Engine } from './engine.ts';
+import { Engine, UnsupportedEngineError } from './engine.ts';
 import { Inventory } from './inventory.ts';
+import { currentSocket, ENGINE_DIRECTORY, isDeletedMount } from './socket.ts';
 import { Translator } from './translator.ts';
 import { Wakeup } from './wakeup.ts';
 
 const TIMING = { requestTimeoutMs: 10_000, periodMs: 10_000, retryMs: 1_000 };
 
+type Failure = Extract<Update, { type: 'error' }>;
+
 export interface DockerOptions {
   readonly socketPath: string;
   /** The address at which all nodes reach the published ports, or null to use the addresses of the containers. */
   readonly hostAddress: string | null;
+  /** Returns the feature level of the cluster. */
+  readonly level?: () => number;
   readonly timing?: typeof TIMING;
 }
 
@@ -22,13 +27,14 @@ export class DockerProvider implements Provider {
   readonly #options: DockerOptions;
   readonly #timing: typeof TIMING;
   readonly #changed = new Wakeup();
-  readonly #translator = new Translator();
+  readonly #translator: Translator;
   readonly #inventory: Inventory;
-  #error: string | null = null;
+  #error: Failure | null = null;
 
   constructor(options: DockerOptions) {
     this.#options = options;
     this.#timing = options.timing ?? TIMING;
+    this.#translator = new Translator(options.level);
     const engine = new Engine(options.socketPath, this.#timing.requestTimeoutMs);
     this.#inventory = new Inventory(engine, () => this.#changed.notify());
   }
@@ -55,7 +61,7 @@ export class DockerProvider implements Provider {
   }
 
   #currentUpdate(): Update | null {
-    if (this.#error !== null) return { type: 'error', message: this.#error };
+    if (this.#error !== null) return this.#error;
     const { containers, engineId, self } = this.#inventory;
     if (containers === null) return null;
     const host = { address: this.#options.hostAddress, isOnLink: localSubnets(), self };
@@ -65,7 +71,7 @@ export class DockerProvider implements Provider {
   }
 
   async #poll(signal: AbortSignal): Promise<void> {
-    const report = (error: string | null): void => {
+    const report = (error: Failure | null): void => {
       this.#error = error;
       this.#changed.notify();
     };
@@ -81,10 +87,21 @@ export class DockerProvider implements Provider {
   }
 }
 
-function describeFailure(socketPath: string, error: unknown): string {
-  const advice =
-    (error as NodeJS.ErrnoException).code === 'EACCES'
-      ? 'Add the user of the node to the group that owns the socket'
-      : 'Check that the engine runs and that --docker-socket names its socket';
-  return `cannot read containers from ${socketPath}: ${errorText(error)}. ${advice}`;
+function describeFailure(socketPath: string, error: unknown): Failure {
+  const path = currentSocket(socketPath);
+  const failure = (reason: string, advice: string, needsOperator: boolean): Failure => ({
+    type: 'error',
+    message: `cannot read containers from ${path}: ${reason}. ${advice}`,
+    needsOperator,
+  });
+  if (error instanceof UnsupportedEngineError)
+    return failure(error.message, 'Remove --docker-socket, and list the containers as backends', true);
+  if (isDeletedMount(path)) {
+    const advice = `Restart the container of this node. To avoid this, also mount the socket's directory at ${ENGINE_DIRECTORY}`;
+    return failure('the engine has deleted the socket that is mounted here', advice, true);
+  }
+  // The engine sets the group of a new socket only after it has created it, so this error can pass.
+  if ((error as NodeJS.ErrnoException).code === 'EACCES')
+    return failure(errorText(error), 'Add the user of the node to the group that owns the socket', false);
+  return failure(errorText(error), 'Check that the engine runs and that --docker-socket names its socket', false);
 }

@@ -1,5 +1,6 @@
 /** The translation of containers: labels, addresses, the order of routes, and pools without containers. */
 import { describe, expect, it } from 'vitest';
+import { LEVEL_OF } from '@flotilla/shared';
 import type { Resource } from '../providers/state/resources.ts';
 import type { ContainerSummary } from './engine.ts';
 import { container, endpointsIn } from './testing/containers.ts';
@@ -123,11 +124,41 @@ describe('labels of containers', () => {
     const replicas = ['a-b/c', 'a-b/c', 'a/b-c'].map((service, at) => {
       const [project = '', name = ''] = service.split('/');
       const compose = { 'com.docker.compose.project': project, 'com.docker.compose.service': name };
-      return container(at + 2, {}, { Labels: { 'flotilla.enable': 'true', ...compose } });
+      return container(
+        at + 2,
+        {},
+        { Labels: { 'flotilla.enable': 'true', 'com.docker.compose.oneoff': 'False', ...compose } },
+      );
     });
     const pools = translate(replicas).resources.filter(({ kind }) => kind === 'endpoints');
     expect(pools.map((pool) => endpointsIn([pool]).length)).toEqual([1, 2]);
     for (const { name } of pools) expect(name).toMatch(/^a-b-c-/);
+  });
+
+  it('keeps a container that has only inherited the labels of Compose out of the pool of the service', () => {
+    const ofImage = { 'flotilla.enable': 'true', 'com.docker.compose.project': 'a', 'com.docker.compose.service': 'b' };
+    const replica = container(2, {}, { Labels: { ...ofImage, 'com.docker.compose.oneoff': 'False' } });
+    const { resources } = translate([replica, container(3, {}, { Labels: ofImage })]);
+    expect(resources.filter(({ kind }) => kind === 'endpoints')).toMatchObject([
+      { name: expect.stringMatching(/^c3-/), value: [{ address: '172.18.0.3:80' }] },
+      { name: expect.stringMatching(/^a-b-/), value: [{ address: '172.18.0.2:80' }] },
+    ]);
+  });
+
+  it.each<[Labels, string | undefined]>([
+    [{ health: '/up', host: '*.a.test, Shop.test, b.test' }, 'shop.test'],
+    [{ health: '/up', host: '*.a.test' }, undefined],
+    [{ health: '/up', path: '/api' }, undefined],
+    [{ host: 'shop.test' }, undefined],
+  ])('gives the health check of the labels %j the host %s', (labels, host) => {
+    const [pool] = translate([container(2, labels)]).resources;
+    expect(pool?.kind === 'pool' && pool.value.health?.host).toBe(host);
+  });
+
+  it('defines a pool as the previous release does until all nodes are upgraded', () => {
+    const translator = new Translator(() => LEVEL_OF.labelCheckHosts - 1);
+    const [pool] = translate([container(2, { health: '/up', host: 'shop.test' })], { translator }).resources;
+    expect(pool?.value).toEqual({ health: { protocol: 'http', path: '/up', intervalMs: 2_000 } });
   });
 
   it.each<[Labels, object]>([

@@ -1,4 +1,5 @@
 /** Turns the containers of one engine into pools, endpoints and routes. */
+import { FEATURE_LEVEL, LEVEL_OF } from '@flotilla/shared';
 import { resourceName } from '../providers/index.ts';
 import type { Endpoint, Problem, Resource } from '../providers/state/index.ts';
 import { addressOf, checkProject, type Host } from './address.ts';
@@ -31,6 +32,12 @@ interface Service {
 export class Translator {
   /** The result of the previous call, by pool. */
   #services = new Map<string, Service>();
+  readonly #level: () => number;
+
+  /** `level` returns the feature level of the cluster. */
+  constructor(level = (): number => FEATURE_LEVEL) {
+    this.#level = level;
+  }
 
   translate(containers: readonly Container[], host: Host, nowMs: number): Translation {
     const services = new Map<string, Service>();
@@ -52,7 +59,11 @@ export class Translator {
       .slice(0, EMPTY_POOLS_MAX_COUNT);
     for (const [pool, service] of emptied) services.set(pool, { ...service, isRunning: false, endpoints: new Map() });
     this.#services = services;
-    const resources = [...services].flatMap(([pool, service]) => resourcesOf(pool, service));
+    // The cluster rejects a pool that this node defines differently from an older one.
+    const namesHosts = this.#level() >= LEVEL_OF.labelCheckHosts;
+    const resources = [...services].flatMap(([pool, service]) =>
+      resourcesOf(pool, namesHosts ? withCheckHost(service) : service),
+    );
     return { resources: [...resources, ...refusals.values()], problems };
   }
 }
@@ -121,6 +132,13 @@ function addContainer(
   if (!isHealthy || service.endpoints.get(address)?.state === 'ready') return;
   const state = isStopping ? 'terminating' : 'ready';
   service.endpoints.set(address, { address, state, weight: labels.weight, tags: { container: name } });
+}
+
+/** Servers such as Django and Rails refuse a request that names their address instead of their site. */
+function withCheckHost(service: Service): Service {
+  const { health, routes } = service;
+  const host = routes.values().find((route) => route.host !== null && !route.host.startsWith('*'))?.host;
+  return health.protocol === 'http' && host ? { ...service, health: { ...health, host } } : service;
 }
 
 /** Nothing here depends on the node, so that the equal resources of several nodes become one. */

@@ -4,7 +4,7 @@
  */
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import type { Feature } from '../../node/feature.ts';
-import { findingOf, RESTART_GRACE_MS } from '../../node/finding.ts';
+import { type Finding, findingOf, RESTART_GRACE_MS } from '../../node/finding.ts';
 import { clusterLevel } from '../../state-machine/index.ts';
 import type { ProviderDefinition } from './definition.ts';
 import { EndpointTrust } from './endpoint-trust.ts';
@@ -18,7 +18,7 @@ import { withdrawStaleReports } from './stale-reports.ts';
 import type { Source } from './state/commands.ts';
 import { sourceKey } from './state/reports.ts';
 import type { Resource } from './state/resources.ts';
-import { providerFamilies, providerFindings, routeConflicts } from './views.ts';
+import { providerFamilies, providerFindings, routeConflicts, sourceSubject, sourceText } from './views.ts';
 
 export type { ProviderDefinition } from './definition.ts';
 export { resourceName } from './names.ts';
@@ -43,6 +43,8 @@ export const providers: Feature = ({ api, links, log, publisher, settings, statu
     const trust = new EndpointTrust(member);
     const ownRunners: ProviderRunner<Resource>[] = [];
     const runners: ProviderRunner<Resource>[] = [];
+    /** By provider. Each has the id of the finding from the provider's report, but no grace period. */
+    const lasting = new Map<string, Finding>();
     const context = { settings, log, state: () => host.state, level: () => clusterLevel(host.state) };
     const taskOf = (definition: ProviderDefinition) => {
       const { name, scope } = definition;
@@ -53,6 +55,10 @@ export const providers: Feature = ({ api, links, log, publisher, settings, statu
       const load = () => definition.load(context).finally(host.announceBusy());
       const onUpdate = (update: Update): void => {
         if (scope === 'node') trust.accept(name, update);
+        if (update.type === 'error' && update.needsOperator === true) {
+          const summary = `${sourceText(source)}: ${update.message}`;
+          lasting.set(name, { code: 'provider-failing', subject: sourceSubject(source), summary });
+        } else lasting.delete(name);
       };
       const runner = new ProviderRunner({ name, scope, load, store, host, log, onUpdate });
       if (scope === 'node') {
@@ -77,13 +83,15 @@ export const providers: Feature = ({ api, links, log, publisher, settings, statu
         member.service('checkPlan').require(trust.unwatchedPools());
       },
       conditions: () => ({ listenerErrors: trust.unreadyReasons() }),
-      findings: () =>
-        findingOf(trust.warnings(), {
+      findings: () => [
+        ...lasting.values(),
+        ...findingOf(trust.warnings(), {
           code: 'provider-failing',
           subject: `${settings.nodeId}/unconfirmed`,
           effect: 'That node sends their requests to the other backends.',
           graceMs: RESTART_GRACE_MS,
         }),
+      ],
       leaderTasks: [
         ...leader.map((definition) => ({ phase: 'providers' as const, run: taskOf(definition) })),
         { run: () => withdrawStaleReports(host, log) },

@@ -14,7 +14,12 @@ export type Update<R = Resource> =
   /** Changes since the previous update. Before a complete one, they can only add or replace resources. */
   | { readonly type: 'changed'; readonly resources: readonly R[]; readonly removed: readonly ResourceKey[] }
   /** Why the source is unreachable or stale, or null once it has recovered. Until then, nothing is removed. */
-  | { readonly type: 'error'; readonly message: string | null };
+  | {
+      readonly type: 'error';
+      readonly message: string | null;
+      /** True if the error cannot end by itself, so it never counts as planned work. */
+      readonly needsOperator?: boolean;
+    };
 
 /** What the cluster has made of a provider's resources. */
 export interface Outcome {

@@ -66,12 +66,16 @@ export function sourceText({ provider, node }: Source): string {
   return `provider ${provider}${node === undefined ? '' : ` on ${node}`}`;
 }
 
+export function sourceSubject({ provider, node }: Source): string {
+  return node === undefined ? provider : `${node}/${provider}`;
+}
+
 export function providerFindings(state: ReadonlyState, members: readonly MemberStatus[]): Finding[] {
   const rejections = Map.groupBy(readRejections(state), sourceKey);
   return sortedReports(state, members).flatMap((report) => {
     const { provider, node, condition, error, problems, sinceMs } = report;
     const [code, source] = ['provider-failing', sourceText(report)] as const;
-    const subject = node === undefined ? provider : `${node}/${provider}`;
+    const subject = sourceSubject(report);
     const removal = `flotilla providers remove ${provider}${node === undefined ? '' : ` --node ${node}`}`;
     const advice = condition === 'disabled' ? `. Add the settings, or run: ${removal}` : '';
     const effect = node === undefined ? 'its resources stay in use but may be stale' : 'its last report is out of date';

@@ -14,6 +14,7 @@ export class EngineServer {
   readonly streams = new Set<ServerResponse>();
   containers: ContainerSummary[] = [];
   versions = { oldest: 12, newest: 41 };
+  component = 'Engine';
   /** If null, `/info` is refused, as by a filtering proxy. */
   id: string | null = this.#directory;
   stopSignal = '';
@@ -65,7 +66,9 @@ export class EngineServer {
     if (this.hanging?.test(pathname) === true) return;
     const send = (status: number, body: unknown): void => void response.writeHead(status).end(JSON.stringify(body));
     const { oldest, newest } = this.versions;
-    if (pathname === '/version') return send(200, { ApiVersion: `1.${newest}`, MinAPIVersion: `1.${oldest}` });
+    const Components = [{ Name: this.component }];
+    if (pathname === '/version')
+      return send(200, { ApiVersion: `1.${newest}`, MinAPIVersion: `1.${oldest}`, Components });
     const [, minor, path = ''] = /^\/v1\.(\d+)(.*)$/.exec(pathname) ?? [];
     if (!(Number(minor) >= oldest && Number(minor) <= newest)) return send(400, { message: 'unsupported version' });
     if (path === '/info') return this.id === null ? send(403, {}) : send(200, { ID: this.id, Name: 'host' });
