@@ -224,14 +224,16 @@ export class CheckPlan {
   /** `lasting` has the disputes that are too old to be a failure which the other observers have yet to notice. */
   #reviewDoubts(pool: PoolPlan, nowMs: number, wasLost: boolean) {
     const { intervalMs = 0, timeoutMs = 0 } = pool.targets[0]?.health ?? {};
+    const { state, nodeId } = this.#options.host;
+    const isVoter = state.derived.voters.has(nodeId);
     const result = { lasting: new Set<string>(), count: 0, hasShrunk: false };
     for (const [id, sinceMs] of pool.doubts) {
-      const ok = this.#options.prober.opinion(pool.name, id)?.ok;
+      const { ok, isRecovering } = this.#options.prober.opinion(pool.name, id) ?? {};
       const isUp = this.#isUpElsewhere(pool, id);
       if (ok === true || (!isUp && (ok === undefined || !isChecked(pool, id)))) {
         pool.doubts.delete(id);
         result.hasShrunk ||= !isChecked(pool, id);
-      } else if (ok === undefined || !isUp) {
+      } else if (ok === undefined || !isUp || (isRecovering === true && !wasLost && isVoter)) {
         pool.doubts.set(id, nowMs);
       } else {
         if (this.#countsForIsolation(pool, id)) result.count++;

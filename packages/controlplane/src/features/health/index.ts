@@ -60,6 +60,7 @@ export function healthWith(node: NodeServices, runProbe: typeof probe): ReturnTy
   const prober = new Prober({
     probe: probeHere,
     onOpinion: (opinion) => onOpinion?.(opinion),
+    onRecovery: (opinion) => onOpinion?.(opinion),
     ...previousHealth(() => attached?.host),
     // A later feature provides the conditions, and simulations run without it.
     sinceResponseMs: (pool, id) => attached?.optionalService('conditions')?.of(pool, id)?.sinceResponseMs,

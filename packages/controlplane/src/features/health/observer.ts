@@ -25,7 +25,9 @@ export function observeFields(
   const current = all.filter(({ pool, backend, check }) => check === checkId(state, backendKey(pool, backend)));
   const withKinds = hasFailureKinds(state) ? current : current.map(({ failure: _failure, ...rest }) => rest);
   const hasLateness = clusterLevel(state) >= LEVEL_OF.adaptivePools;
-  const observations = hasLateness ? withKinds : withKinds.map(({ isLate: _isLate, ...rest }) => rest);
+  const withLateness = hasLateness ? withKinds : withKinds.map(({ isLate: _isLate, ...rest }) => rest);
+  const hasRecovery = clusterLevel(state) >= LEVEL_OF.recoveryLag;
+  const observations = hasRecovery ? withLateness : withLateness.map(({ isRecovering: _flag, ...rest }) => rest);
   if (hasStrictObservations(state)) return { observations, proposedMs: Math.ceil(state.meta.logTimeMs) };
   return { observations: observations.map(({ check: _check, ...rest }) => rest) };
 }
@@ -146,8 +148,8 @@ export class Observer {
       this.#opinions.delete(key);
       return [];
     }
-    const { pool, backend, ok, latencyMs, detail, atMs, check, failure, isLate } = opinion;
+    const { pool, backend, ok, latencyMs, detail, atMs, check, failure, isLate, isRecovering } = opinion;
     const kind = { ...(failure !== undefined && { failure }), ...(isLate && { isLate }) };
-    return [{ pool, backend, ok, latencyMs, detail, atMs, check, ...kind }];
+    return [{ pool, backend, ok, latencyMs, detail, atMs, check, ...kind, ...(isRecovering && { isRecovering }) }];
   }
 }

@@ -88,6 +88,7 @@ export function updateOpinion(memory: OpinionMemory, result: WeighedResult, code
   const needed = ok ? healthyAfter : health.unhealthyAfter;
   const decided = before === null || (contradicts ? memory.streak >= needed : memory.isStale);
   if (decided || !contradicts) memory.opinion = opinion;
+  else if (ok && memory.opinion !== null) memory.opinion = { ...memory.opinion, isRecovering: true };
   if (decided) {
     memory.streak = 0;
     memory.isStale = false;

@@ -24,6 +24,8 @@ import type { ProbeResult, ProbeTarget } from './target.ts';
 export interface ProberOptions {
   /** Called when an opinion is first formed, when it changes, and when the reason or kind of a failure changes. */
   readonly onOpinion: (opinion: Opinion) => void;
+  /** Called if only `isRecovering` of an opinion has changed. */
+  readonly onRecovery?: (opinion: Opinion) => void;
   readonly onProbe?: (pool: string, seconds: number) => void;
   /** Called for each failed probe, even if it changes no opinion. */
   readonly onFailure?: (pool: string, backend: string) => void;
@@ -283,10 +285,13 @@ export class Prober {
   #recordResult(entry: TargetState, result: WeighedResult, code = ''): void {
     const { health, pool } = entry.target;
     this.#options.onProbe?.(pool, result.latencyMs / 1000);
+    const wasRecovering = entry.opinion?.isRecovering;
     const { isSettled, isSoft, report } = updateOpinion(entry, result, code, this.#prior);
     if (isSettled) this.#unprobed.delete(entry);
     this.#schedule(entry, isSoft ? health.intervalMs * SOFT_INTERVAL_RATIO : health.intervalMs);
+    const { opinion } = entry;
     if (report !== null) this.#options.onOpinion(report);
+    else if (opinion !== null && opinion.isRecovering !== wasRecovering) this.#options.onRecovery?.(opinion);
   }
 
   #schedule(entry: TargetState, intervalMs: number): void {

@@ -20,6 +20,8 @@ export interface ObservationInput {
    * while the backend was serving the node's requests.
    */
   readonly isLate?: true;
+  /** Set on a failure if the latest probe has passed, but fewer than `healthyAfter` have. Since feature level 10. */
+  readonly isRecovering?: true;
 }
 
 /**

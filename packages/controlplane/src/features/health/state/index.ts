@@ -55,6 +55,7 @@ export const healthState: StateFeature<HealthFeatureCommand, HealthTables> = {
             check: since(LEVEL_OF.strictObservations, Type.Optional(countField)),
             failure: since(LEVEL_OF.failureKinds, Type.Optional(oneOf(FAILURE_KINDS))),
             isLate: since(LEVEL_OF.adaptivePools, Type.Optional(Type.Literal(true))),
+            isRecovering: since(LEVEL_OF.recoveryLag, Type.Optional(Type.Literal(true))),
           }),
           { maxItems: OBSERVATIONS_MAX_COUNT },
         ),

@@ -87,12 +87,12 @@ function storeObservation(context: Context, node: string, input: ObservationInpu
   const row = state.observations.get(key) ?? [];
   const before = row.find((existing) => existing.node === node);
   const edge = before?.ok !== input.ok;
-  const { ok: isUp, latencyMs, detail, atMs, failure, isLate } = input;
+  const { ok: isUp, latencyMs, detail, atMs, failure, isLate, isRecovering } = input;
   // A pool that the node lost while the cluster was large stays lost when results replace the summary.
   const firstMs = !isUp && storedReach(state, node).lostPoolCount > 0 ? 0 : timeMs;
   const sinceMs = before === undefined ? firstMs : edge ? timeMs : before.sinceMs;
   const kind = { ...(failure !== undefined && { failure }), ...(isLate && { isLate }) };
-  const result = { node, ok: isUp, latencyMs, detail, atMs, sinceMs, ...kind };
+  const result = { node, ok: isUp, latencyMs, detail, atMs, sinceMs, ...kind, ...(isRecovering && { isRecovering }) };
   const observation: Observation = isSocketAddress(backend.config.address) ? { ...result, isLocal: true } : result;
   const next = [...row.filter((existing) => existing.node !== node), observation].sort((a, b) =>
     byCodeUnit(a.node, b.node),

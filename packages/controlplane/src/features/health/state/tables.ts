@@ -18,6 +18,8 @@ export interface Observation {
   readonly failure?: FailureKind;
   /** See `ObservationInput.isLate`. */
   readonly isLate?: true;
+  /** See `ObservationInput.isRecovering`. */
+  readonly isRecovering?: true;
 }
 
 /** All observations of one backend, sorted by node. */

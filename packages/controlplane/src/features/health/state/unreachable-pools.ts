@@ -27,26 +27,28 @@ export function observedLossCount(state: ReadonlyState, node: string): number {
 
 /**
  * Returns true if the node's checks fail for every backend that is in service, while another node's checks pass for at
- * least one.
+ * least one, and both have lasted for longer than checks at different moments explain.
  */
 function hasLost(state: ReadonlyState, node: string, pool: PoolRow): boolean {
   const { protocol, intervalMs, timeoutMs } = pool.health;
   if (protocol === 'none') return false;
-  // If the backends themselves have failed, the other nodes notice within this time.
-  const delayMs = detectionLagMs(intervalMs + timeoutMs);
+  // If a backend has failed or recovered before this time, all nodes that reach it have noticed.
+  const settledMs = state.meta.logTimeMs - detectionLagMs(intervalMs + timeoutMs);
+  const allowsForRecovery = clusterLevel(state) >= LEVEL_OF.recoveryLag;
   let isDisputed = false;
   for (const id of backendIds(state, pool)) {
     const key = backendKey(pool.name, id);
     if (state.verdicts.get(key)?.verdict !== 'up' || state.backends.get(key)?.config.state !== 'enabled') continue;
     const observations = state.observations.get(key) ?? [];
     const own = observations.find((observation) => observation.node === node);
-    if (own === undefined || own.ok || state.meta.logTimeMs - own.sinceMs < delayMs) return false;
-    isDisputed ||= observations.some(({ ok }) => ok);
+    if (own === undefined || own.ok || own.isRecovering === true || own.sinceMs > settledMs) return false;
+    // A backend that has only just recovered neither proves a loss nor ends one.
+    isDisputed ||= observations.some(({ ok, sinceMs }) => ok && (sinceMs <= settledMs || !allowsForRecovery));
   }
   return isDisputed;
 }
 
-/** How much later another node may notice a failure. `checkMs` is the interval plus the timeout of the check. */
+/** How much later another node may notice a change. `checkMs` is the interval plus the timeout of the check. */
 export function detectionLagMs(checkMs: number): number {
   return Math.min(Math.max(checkMs + ISOLATION_SLACK_MS, ISOLATION_DELAY_MIN_MS), ISOLATION_DELAY_MAX_MS);
 }

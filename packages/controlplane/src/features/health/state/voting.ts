@@ -105,6 +105,8 @@ export function countRow(state: State, row: ObservationsRow, sign: 1 | -1): void
   for (const observation of row) {
     const { node } = observation;
     if (passes(observation) || !derived.participants.has(node)) continue;
+    // A voter that alone has met a short restart reaches the backend again, and only awaits further passes.
+    if (observation.isRecovering === true && derived.voters.has(node)) continue;
     const others = derived.voters.has(node) ? down - 1 : down;
     if (others === 0) add(derived.disputed, node, sign);
   }

@@ -1,4 +1,5 @@
 /** Virtual addresses leave a node that cannot reach a pool which other nodes reach. */
+import { LEVEL_OF } from '@flotilla/shared';
 import { expect, it } from 'vitest';
 import { planAddresses } from './address-plan.ts';
 import { TestLog } from '../../../state-machine/testing/log.ts';
@@ -67,4 +68,45 @@ it('keeps the address below feature level 5, as 0.2.0 does', () => {
   log.observe('n1', false, 'db/b1');
   log.wait(CHECK_LAG_MS);
   expect(planned(log)).toBe('n1');
+});
+
+const RECOVERY_LAG_MS = 2_500;
+
+it.each([
+  [LEVEL_OF.recoveryLag, 'n1'],
+  [LEVEL_OF.recoveryLag - 1, 'n2'],
+])('at level %i, plans %s while the holder has not yet seen a backend return', (level, expected) => {
+  const log = cluster(level);
+  for (const id of NODES) log.observe(id, false, 'db/b1');
+  log.wait(CHECK_LAG_MS);
+  for (const id of ['n2', 'n3']) log.observe(id, true, 'db/b1');
+  log.wait(RECOVERY_LAG_MS - 1);
+  expect(planned(log)).toBe(expected);
+  log.wait(1);
+  expect(planned(log)).toBe('n2');
+});
+
+it('neither moves the address nor isolates the holder for a restart that only its checks have met', () => {
+  const log = cluster(LEVEL_OF.recoveryLag);
+  log.observe('n1', false, ...BACKENDS);
+  log.wait(1_000);
+  const observations = BACKENDS.map((key) => {
+    const [pool = '', backend = ''] = key.split('/');
+    return { pool, backend, ok: false, latencyMs: 1, detail: '', atMs: log.nowMs, isRecovering: true } as const;
+  });
+  log.run({ type: 'observe', node: 'n1', incarnation: '1', observations });
+  log.wait(CHECK_LAG_MS);
+  expect([planned(log), log.state.observers.get('n1')?.isolated]).toEqual(['n1', false]);
+  log.observe('n1', false, ...BACKENDS);
+  log.wait(1_000 + CHECK_LAG_MS);
+  expect([planned(log), log.state.observers.get('n1')?.isolated]).toEqual(['n2', true]);
+});
+
+it('keeps the address away from a node that has lost a pool while one of its backends returns', () => {
+  const log = cluster(LEVEL_OF.recoveryLag);
+  for (const id of NODES) log.observe(id, false, 'api/b2', 'api/b3');
+  log.observe('n1', false, 'api/b1');
+  log.wait(RECOVERY_LAG_MS);
+  for (const id of ['n2', 'n3']) log.observe(id, true, 'api/b2');
+  expect([planned(log), log.state.observers.get('n1')?.isolated]).toEqual(['n2', false]);
 });
