@@ -22,6 +22,15 @@ interface Scenario {
   readonly isForwarded?: boolean;
 }
 
+/** Lets DNAT forward port 80 of the virtual addresses to the machine's own addresses, which end with `host`. */
+function forwardPort(steering: SteeringProcess, machine: ReturnType<TestLan['add']>, host: number): void {
+  const allocated = ['10.0.0.100', 'fd00::101'];
+  const forwarded = allocated.map((ip) => ({ ip, tcp: [80], udp: [] }));
+  steering.send({ type: 'ports', id: 1, ports: { allocated, declared: [], bound: [], diverted: [], forwarded } });
+  const rules = `ip daddr 10.0.0.100 dnat ip to 10.0.0.${host}; ip6 daddr fd00::101 tcp dport 80 dnat ip6 to fd00::${host}`;
+  machine.sh(`nft 'table inet proxy { chain services { type nat hook prerouting priority -100; ${rules}; }; }'`);
+}
+
 /** Opens the client's connections `old` to the first node, and then moves the addresses to the second. */
 async function move({ setup = ':', more = {}, reusesPorts = false, sourcePort = 0, ...scenario }: Scenario = {}) {
   const lan = new TestLan();
@@ -30,14 +39,8 @@ async function move({ setup = ':', more = {}, reusesPorts = false, sourcePort = 
   for (const machine of [first, second]) machine.sh(setup);
   const [previous, next] = [new SteeringProcess(first), new SteeringProcess(second, { node: 'n2' })];
   if (scenario.isForwarded === true) {
-    const allocated = ['10.0.0.100', 'fd00::101'];
-    const forwarded = allocated.map((ip) => ({ ip, tcp: [80], udp: [] }));
-    for (const steering of [previous, next])
-      steering.send({ type: 'ports', id: 1, ports: { allocated, declared: [], bound: [], diverted: [], forwarded } });
-    for (const [at, machine] of [first, second].entries()) {
-      const rules = `ip daddr 10.0.0.100 dnat ip to 10.0.0.${at + 1}; ip6 daddr fd00::101 tcp dport 80 dnat ip6 to fd00::${at + 1}`;
-      machine.sh(`nft 'table inet proxy { chain services { type nat hook prerouting priority -100; ${rules}; }; }'`);
-    }
+    forwardPort(previous, first, 1);
+    forwardPort(next, second, 2);
   }
   const [client, onFirst] = [neighbor.python(), first.python()];
   await Promise.all([onFirst("serve('n1')"), second.python()("serve('n2')")]);
@@ -63,13 +66,14 @@ async function move({ setup = ':', more = {}, reusesPorts = false, sourcePort = 
 }
 
 const ASK_OLD = 'list(map(ask, old))';
+const ASK_NEW = 'list(map(ask, new))';
 const OPEN_NEW = `list(map(ask, new := [dial(ip) for ip in ${IPS}]))`;
 
 describe.skipIf(!isPossible)('a handover', () => {
   it('keeps the old and new connections of a port that DNAT forwards', async () => {
     const { client } = await move({ isForwarded: true });
     expect([await client(ASK_OLD), await client(OPEN_NEW)]).toEqual(["['n1', 'n1']", "['n2', 'n2']"]);
-    expect([await client(ASK_OLD), await client('list(map(ask, new))')]).toEqual(["['n1', 'n1']", "['n2', 'n2']"]);
+    expect([await client(ASK_OLD), await client(ASK_NEW)]).toEqual(["['n1', 'n1']", "['n2', 'n2']"]);
   });
 
   it('keeps old and new connections through a firewall reload, and ends the handover once drained', async () => {
@@ -80,7 +84,7 @@ describe.skipIf(!isPossible)('a handover', () => {
     const isRestored = () =>
       [first, second].every((machine, at) => machine.leftovers().sort().join() === before[at]?.join());
     await poll('the rules and routes', isRestored);
-    expect([await client(ASK_OLD), await client('list(map(ask, new))')]).toEqual(["['n1', 'n1']", "['n2', 'n2']"]);
+    expect([await client(ASK_OLD), await client(ASK_NEW)]).toEqual(["['n1', 'n1']", "['n2', 'n2']"]);
     expect(isMoved(), 'the previous holder did not draw the client back').toBe(true);
     const drained = () => previous.status?.addresses.map(({ isDrained }) => isDrained).join();
     await client('old[0].close()');
@@ -90,7 +94,7 @@ describe.skipIf(!isPossible)('a handover', () => {
     await waitFor('the end for IPv6', () => drained() === 'true,true');
     next.want(...addresses);
     await poll('the cleanup', () => first.temporaryObjects().length + second.temporaryObjects().length === 0);
-    expect(await client('list(map(ask, new))')).toBe("['n2', 'n2']");
+    expect(await client(ASK_NEW)).toBe("['n2', 'n2']");
   });
 
   it.each([
@@ -105,7 +109,45 @@ describe.skipIf(!isPossible)('a handover', () => {
     const responses = client(ASK_OLD);
     await poll('unacknowledged data', () => /^0 +[1-9]/m.test(neighbor.sh('ss -Htn state established')));
     await previous.hold(...addresses.map((it) => ({ ...it, token: it.token + 1_000, formerLink: second.mac() })));
-    expect([await responses, await client('list(map(ask, new))')]).toEqual(["['n1', 'n1']", "['n2', 'n2']"]);
+    expect([await responses, await client(ASK_NEW)]).toEqual(["['n1', 'n1']", "['n2', 'n2']"]);
+  });
+
+  it.each([
+    ['a listener', false],
+    ['DNAT', true],
+  ])('keeps the connections to %s on all holders while the address moves on and back', async (_, isForwarded) => {
+    const { lan, first, second, neighbor, next, client, addresses } = await move({ isForwarded });
+    const third = lan.add();
+    const last = new SteeringProcess(third, { node: 'n3' });
+    if (isForwarded) forwardPort(last, third, 4);
+    await third.python()("serve('n3')");
+    const release = async (steering: SteeringProcess, token: number, formerLink: string): Promise<void> => {
+      const yielded = addresses.map((it) => ({ ...it, token: it.token + token, task: 'yield' as const, formerLink }));
+      steering.want(...yielded);
+      await waitFor('the releases', () => steering.released.size === addresses.length);
+      steering.want(...yielded.map((it) => ({ ...it, token: 0, formerLink: first.mac() })));
+    };
+    expect(await client(OPEN_NEW)).toBe("['n2', 'n2']");
+    await release(next, 0, first.mac());
+    await last.hold(...addresses.map((it) => ({ ...it, token: it.token + 1_000, formerLink: second.mac() })));
+    // Otherwise, the client may not have seen the announcement yet.
+    neighbor.sh('ip neighbor flush all');
+    expect(await client(`list(map(ask, newest := [dial(ip) for ip in ${IPS}]))`)).toBe("['n3', 'n3']");
+    expect([await client(ASK_OLD), await client(ASK_NEW)]).toEqual(["['n1', 'n1']", "['n2', 'n2']"]);
+
+    // Until the second node announces the address, its clients send to the third, whose next node is now the first.
+    await release(last, 1_000, second.mac());
+    const responses = client(ASK_NEW);
+    await poll('unacknowledged data', () => /^0 +[1-9]/m.test(neighbor.sh('ss -Htn state established')));
+    await next.hold(...addresses.map((it) => ({ ...it, token: it.token + 2_000, formerLink: third.mac() })));
+    expect([await responses, await client('list(map(ask, newest))')]).toEqual(["['n2', 'n2']", "['n3', 'n3']"]);
+    expect(await client(ASK_OLD)).toBe("['n1', 'n1']");
+    if (isForwarded) return;
+
+    // The node in between keeps forwarding after its own connections have ended.
+    await client('[each.close() for each in newest]');
+    await waitFor('the third node to be drained', () => last.status?.addresses.every(({ isDrained }) => isDrained));
+    expect(await client(ASK_OLD)).toBe("['n1', 'n1']");
   });
 
   it('lets the node in between reset its own connections while an address returns', async () => {

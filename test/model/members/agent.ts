@@ -31,9 +31,12 @@ export class Agent {
     return this.#view?.addresses[0]?.token ?? 0;
   }
 
-  /** Whether the packets that reach this holder get through to the connections of `other`. */
-  leadsTo(other: Agent): boolean {
-    return other === this || (other.#isHandingOver && this.#view?.addresses[0]?.formerLink === other.#link);
+  /** Whether the packets that reach this agent get through to the connections of `other`, perhaps through `relays`. */
+  leadsTo(other: Agent, relays: readonly Agent[]): boolean {
+    if (other === this) return true;
+    const next = relays.find((agent) => agent.#isHandingOver && agent.#link === this.#view?.addresses[0]?.formerLink);
+    const rest = relays.filter((agent) => agent !== next);
+    return next?.leadsTo(other, rest) === true;
   }
 
   get #link(): string {

@@ -25,8 +25,9 @@ export class Clients {
       this.#note(`the address moves to ${holder.id}`);
     }
     this.#token = token;
+    const agents = this.#nodes.map(({ agent }) => agent);
     for (const { id, agent } of this.#nodes) {
-      if (agent.connectionsCount === 0 || holder.agent.leadsTo(agent)) continue;
+      if (agent.connectionsCount === 0 || holder.agent.leadsTo(agent, agents)) continue;
       this.breaksCount++;
       this.#note(`${holder.id} resets ${agent.connectionsCount} connections of ${id}`);
       agent.connectionsCount = 0;

@@ -43,6 +43,9 @@ const GIVES_WAY = { ...ALWAYS, 'no writes': 4_000, 'no holder': 4_000, 'the addr
 /** This includes a second in which the checks find that the backend is down. */
 const FOLLOWS_CHECKS = { 'requests go to a backend that is down': 6_000 };
 const FAILURE_MS = 9_000;
+const RESTART_EVERY_MS = 5_000;
+/** How long the backends are stopped each time. The short restarts fall between the checks of some nodes. */
+const RESTARTS_MS = [250, 250, 250, 2_000, 2_000];
 /** The second move is the return to a preferred node, which breaks nothing. */
 const LOSES_CONNECTIONS = { movesMaxCount: 2, breaksMaxCount: 1 };
 /** The address returns after the first failure, but not after the second. */
@@ -196,6 +199,34 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     lastsMs: 15_000,
     limitsMs: STAYS,
   },
+  // The nodes check at different moments, so they see a backend stop and return at different times, or not at all.
+  'the backends restart repeatedly': {
+    inject({ node, others }) {
+      const { world, random } = node.machine;
+      const setStopped = (isStopped: boolean) => (): void => {
+        for (const each of [node, ...others]) each.lacksBackends = isStopped;
+      };
+      for (const [at, stoppedMs] of RESTARTS_MS.entries()) {
+        const startMs = at * RESTART_EVERY_MS + random.between(0, 500);
+        world.after(startMs, setStopped(true));
+        world.after(startMs + stoppedMs, setStopped(false));
+      }
+    },
+    lastsMs: RESTARTS_MS.length * RESTART_EVERY_MS,
+    limitsMs: STAYS,
+  },
+  'the node loses its backends, and then the disk of its successor hangs': {
+    inject({ node, others }) {
+      node.lacksBackends = true;
+      node.machine.world.after(6_000, () => {
+        for (const other of others) other.isDiskHung = other.agent.holds;
+      });
+    },
+    role: 'either',
+    lastsMs: 6_000 + FAILURE_MS,
+    limitsMs: { 'two holders': 0, 'no holder': 4_000, 'the address has not moved': 5_000 },
+    movesMaxCount: 3,
+  },
   'the disk hangs repeatedly': { ...REPEATED, inject: hangDisk, movesMaxCount: 1 },
   'the disk hangs, and the address returns': {
     ...REPEATED,
@@ -225,7 +256,7 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
 };
 
 export function repair(node: SimulatedNode): void {
-  node.isDiskHung = node.machine.isStarved = false;
+  node.isDiskHung = node.lacksBackends = node.machine.isStarved = false;
   node.diskDelayMaxMs = node.machine.sendDelayMs = 0;
   node.machine.drops.clear();
   for (const { loop } of node.machine.threads) loop.resume();

@@ -20,7 +20,8 @@ const CONFIG = {
   pools: [
     {
       name: 'app',
-      health: { path: '/ready', intervalMs: 500, timeoutMs: 500 },
+      // As with the defaults, a recovery takes longer than an interval and a timeout.
+      health: { path: '/ready', intervalMs: 500, timeoutMs: 500, healthyAfter: 4 },
       affinity: { type: 'cookie', name: 'sid' },
       backends: BACKENDS,
     },
@@ -44,6 +45,8 @@ export class SimulatedNode {
   readonly thread: Thread;
   readonly agent: Agent;
   isDiskHung = false;
+  /** Whether the checks of this node fail for all backends. */
+  lacksBackends = false;
   /** Each write takes a random time up to this much longer. */
   diskDelayMaxMs = 0;
   readonly #environment: Environment;
@@ -94,9 +97,10 @@ export class SimulatedNode {
       storage: new MemoryStorage(this.#createDisk()),
       steering: this.agent.start,
       log: createLineLogger({ node: this.id, thread: 'control' }, (line) => environment.log(this.id, line)),
-      probe({ port }, done) {
+      probe: ({ port }, done) => {
         const timer = setTimeout(
-          () => done({ ok: port !== environment.demotedPort, latencyMs: 2, detail: 'simulated' }),
+          () =>
+            done({ ok: port !== environment.demotedPort && !this.lacksBackends, latencyMs: 2, detail: 'simulated' }),
           2,
         );
         return () => clearTimeout(timer);

@@ -56,7 +56,7 @@ export interface SteeredAddress {
   readonly task: 'hold' | 'yield' | 'none';
   /** The fencing token of this node's lease, or 0 if it has or needs none. */
   readonly token: number;
-  /** MAC address of the previous holder while it still serves connections to this address, otherwise null. */
+  /** MAC address of the latest holder before this node that still serves connections to this address, or null. */
   readonly formerLink: string | null;
   /** The lease holder is unknown, so the node may take the address only if no other machine responds on it. */
   readonly isOrphan: boolean;

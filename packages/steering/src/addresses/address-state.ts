@@ -61,6 +61,8 @@ export class AddressState {
   /** When this process last added the address. */
   addedMs = -Infinity;
   #wantsHold = false;
+  /** Whether the handover has no connections of this node left. */
+  #isIdle = false;
   readonly #conflict = new AddressConflict();
   readonly #backoff = new AddressBackoff();
   /** Since when the address has waited for its firewall rules to load, or null if it does not wait. */
@@ -68,8 +70,8 @@ export class AddressState {
   #rulesObstacle: string | null = null;
   #needsGate = false;
   #forwardedPorts: readonly number[] = [];
-  /** When this node last had the address while its previous holder had connections. */
-  #forwardedMs = -Infinity;
+  /** When this node last served the address while an earlier holder had connections, and the MAC address of that one. */
+  #forwarded = { atMs: -Infinity, link: '' };
   #nowMs = 0;
 
   constructor(entry: SteeredAddress) {
@@ -144,17 +146,27 @@ export class AddressState {
     return name === null ? linkFor(machine, this.cidr) : linkNamed(machine, name);
   }
 
-  /** A handover starts when this node still has an address that it should release, and ends once it is idle. */
+  /** A handover starts when this node still has an address that it should release, and ends once it is not needed. */
   #updateHandover(hasLease: boolean, idleMs: number): void {
     const { mode, task, formerLink } = this.entry;
     const nowMs = this.#nowMs;
     const isPresent = this.present !== null;
-    if (isPresent && formerLink !== null) this.#forwardedMs = nowMs;
-    const isIdle = this.handover !== null && !isPresent && nowMs - this.handover.busyMs > idleMs;
+    // The earlier holder may have got the address back. Its clients send here until its announcement, and the node
+    // before it would reset them, so a previous holder pauses before it forwards to another node.
+    const isPaused = !this.#wantsHold && formerLink !== this.#forwarded.link && this.#hasJustForwarded;
+    if ((isPresent || this.handover !== null) && formerLink !== null && !isPaused)
+      this.#forwarded = { atMs: nowMs, link: formerLink };
+    this.#isIdle = this.handover !== null && !isPresent && nowMs - this.handover.busyMs > idleMs;
+    // Other nodes send the packets of an earlier holder here until they learn that this node has no connections.
+    const isOver = this.#isIdle && formerLink === null;
     // The cluster has reassigned the address without waiting for this node to release it.
     const isReassigned = mode === 'single' && (task === 'none' || (isPresent && !hasLease));
-    if (this.#wantsHold || isIdle || isReassigned || this.foreign !== null) this.handover = null;
+    if (this.#wantsHold || isOver || isReassigned || this.foreign !== null) this.handover = null;
     else if (isPresent && !this.isLinkSilent) this.handover ??= { busyMs: nowMs };
+  }
+
+  get #hasJustForwarded(): boolean {
+    return this.#nowMs - this.#forwarded.atMs < HANDOVER_QUIET_MS;
   }
 
   /** The input for the handover rules on the previous holder, or null if no handover is in progress. */
@@ -165,18 +177,25 @@ export class AddressState {
     );
     // Neighbors also answer an ARP request from 0.0.0.0, and do not update their caches from it.
     const arpSource = own === undefined || own.linkIndex === LOOPBACK_INDEX ? '0.0.0.0' : own.ip;
-    const wasForwarding = this.#nowMs - this.#forwardedMs < HANDOVER_QUIET_MS;
+    const wasForwarding = this.#hasJustForwarded && this.adopted() === null;
     return { ip: this.cidr.ip, arpSource, wasForwarding, forwardedPorts: this.#forwardedPorts };
   }
 
-  /** The input for the new holder's handover rules, which forward packets to the previous holder, or null. */
+  /** The input for the handover rules that forward packets to the holder before this node, or null. */
   adopted(): Adopted | null {
     const { link, entry, cidr } = this;
     const mac = entry.formerLink ?? '';
-    if (!this.#wantsHold || link?.isUp !== true || link.mac === '' || !/^(..:){5}..$/.test(mac) || mac === link.mac)
+    const isRelay = this.handover !== null && mac === this.#forwarded.link;
+    if (
+      !(this.#wantsHold || isRelay) ||
+      link?.isUp !== true ||
+      link.mac === '' ||
+      !/^(..:){5}..$/.test(mac) ||
+      mac === link.mac
+    )
       return null;
     const previous = nextHopFor(mac, link.index, isV6(cidr.ip));
-    return { ip: cidr.ip, linkName: link.name, previous, forwardedPorts: this.#forwardedPorts };
+    return { ip: cidr.ip, linkName: link.name, previous, isRelay, forwardedPorts: this.#forwardedPorts };
   }
 
   /**
@@ -246,7 +265,7 @@ export class AddressState {
       interface: obstacle === null ? (this.link?.name ?? null) : null,
       fault: obstacle ?? this.#warning ?? '',
       isUnreachable: obstacle === null && this.isLinkSilent,
-      isDrained: mode === 'single' && task === 'yield' && token === 0 && this.handover === null,
+      isDrained: mode === 'single' && task === 'yield' && token === 0 && (this.handover === null || this.#isIdle),
     };
   }
 

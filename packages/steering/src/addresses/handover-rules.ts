@@ -4,6 +4,7 @@
  * The previous holder replaces the address with a local route, so it still serves packets that reach it. It neither
  * answers ARP for the address nor uses it in its own ARP requests. The new holder forwards the packets for which it has
  * no socket. It does not track established connections, so none is lost when the firewall is reloaded or a set is full.
+ * It keeps forwarding if the address moves on, so that packets pass along all previous holders that have connections.
  */
 import { isV6 } from '../system/ip.ts';
 import type { Neighbor } from '../system/machine.ts';
@@ -31,6 +32,8 @@ export interface Released extends MovedAddress {
 export interface Adopted extends MovedAddress {
   readonly linkName: string;
   readonly previous: Neighbor;
+  /** Whether this node is a previous holder itself. */
+  readonly isRelay: boolean;
 }
 
 export interface Handovers {
@@ -77,7 +80,8 @@ function forwardingChains(family: string, address: Adopted): string[] {
     `${flow} @handshakes return`,
     `${flow} @closing return`,
     `${family} daddr @flooded return`,
-    `${copy} drop`,
+    copy,
+    'drop',
     '}',
   ];
 }
@@ -89,8 +93,10 @@ function untrackedRules({ ip, forwardedPorts }: MovedAddress, action: string): s
   return [`iif != lo ${familyOf(ip)} daddr ${ip} ${isUnknown} ${action}`];
 }
 
-function copyToPrevious({ linkName, previous }: Adopted): string {
-  return `dup to ${previous.ip} device "${linkName}"`;
+/** A relay whose view is outdated may forward to the holder. The hop limit ends that loop, but `dup` does not check it. */
+function copyToPrevious({ ip, linkName, previous, isRelay }: Adopted): string {
+  const hasHopsLeft = isV6(ip) ? 'ip6 hoplimit > 1' : 'ip ttl > 1';
+  return `${isRelay ? `${hasHopsLeft} ` : ''}dup to ${previous.ip} device "${linkName}"`;
 }
 
 function chainOf(ip: string): string {
@@ -120,7 +126,9 @@ function forwarding(family: 'ip' | 'ip6', all: readonly Adopted[]): string[] {
     ...baseChain(
       'untracked',
       'prerouting',
-      adopted.flatMap((address) => untrackedRules(address, `${copyToPrevious(address)} drop`)),
+      adopted.flatMap((address) =>
+        [copyToPrevious(address), 'drop'].flatMap((action) => untrackedRules(address, action)),
+      ),
       BEFORE_DNAT,
     ),
     // Runs after DNAT, which may redirect the packet, and before firewalls, which drop packets of unknown connections.

@@ -12,7 +12,7 @@ import {
   foreignHolder,
   planAddresses,
 } from './state/address-plan.ts';
-import { isFinishing, servingPredecessor } from './state/previous-holder.ts';
+import { isFinishing, previousHolders, servingPredecessor } from './state/previous-holder.ts';
 
 /**
  * The renewal status of a lease that this node holds.
@@ -69,16 +69,17 @@ export function steeredAddresses(state: ReadonlyState, node: LocalNode): Steered
     const orphan = { ...common, task: 'hold', token: ORPHAN_TOKEN, isOrphan: true } as const;
     if (takesOrphans && isAllowed && status !== 'valid' && status !== 'lost') return orphan;
     if (lease?.holder !== nodeId || lease.session !== session) {
-      // The new holder still forwards existing connections to the previous holder.
-      const isPreviousHolder = lease?.former?.node === nodeId;
-      return { ...common, task: isPreviousHolder ? 'yield' : 'none', token: 0 };
+      if (!previousHolders(lease).some((item) => item.node === nodeId)) return { ...common, task: 'none', token: 0 };
+      // A previous holder still receives the packets of its connections, and passes on those of earlier holders.
+      const formerLink = servingPredecessor(state, name, lease, nodeId)?.link ?? null;
+      return { ...common, formerLink, task: 'yield', token: 0 };
     }
     if (node.isDelayed?.(addressLease(address)) === true) return { ...common, task: 'none', token: 0 };
     const planned = plan.get(name) ?? (isAllowed && foreignHolder(state, name) === null ? nodeId : null);
     const next = planned !== null && isAllowed && isWronglyPresumedUnfit(state, node, name) ? nodeId : planned;
     const former = servingPredecessor(state, name, lease);
     const formerLink = former?.link ?? null;
-    // Another move would cut the last requests of the previous holder.
+    // Another move would delay the last requests of the previous holder, or cut them below feature level 10.
     const postponesMove = next !== null && former !== null && isFinishing(state, former.node) && isEligible(name);
     // The node could not commit that it is leaving. Renewing the lease would keep clients from a node that accepts them.
     const blocksSuccessor =

@@ -1,6 +1,6 @@
 /**
- * Decides when the HTTP clients of an address that has left this node must connect again. A new holder forwards
- * packets only to its predecessor, so the next move would reset a keep-alive connection that stayed here.
+ * Decides when the HTTP clients of an address that has left this node must connect again. A keep-alive connection
+ * that stayed here would depend on the forwarding of other nodes for as long as it is used.
  */
 import type { SteeredAddress } from '@flotilla/shared';
 import { virtualIp } from '@flotilla/shared/schema';

@@ -121,7 +121,7 @@ export function applyLeaseTerms(context: Context, { terms, items }: LeaseTerms):
 export function grantLease(
   context: Context,
   name: string,
-  row: Pick<LeaseRow, 'holder' | 'session' | 'ttlMs' | 'former'>,
+  row: Pick<LeaseRow, 'holder' | 'session' | 'ttlMs' | 'former' | 'earlier'>,
   token = tokenAt(context.state, context.index),
 ): void {
   const { state, timeMs, changes } = context;

@@ -18,6 +18,8 @@ export interface LeaseRow {
   readonly renewedMs: number;
   /** The previous holder, if it released the address gracefully and still serves existing connections. */
   readonly former?: PreviousHolder;
+  /** The holders before `former` that still had connections at the grant, latest first. Since feature level 10. */
+  readonly earlier?: readonly PreviousHolder[];
   /** Absent until the holder of an address sets terms for keep-alives, which needs feature level 5. */
   readonly keepAlive?: KeepAliveRow;
 }

@@ -18,7 +18,7 @@ import {
 } from '../../locks/state/index.ts';
 import { addressLease, eligibleAddresses, planAddresses, singleAddresses } from './address-plan.ts';
 import type { AgentLeaveCommand, AgentReportCommand } from './commands.ts';
-import { isFinishing } from './previous-holder.ts';
+import { inheritedHolders, isFinishing } from './previous-holder.ts';
 import { hasSteadyAddresses, recordFailure } from './standings.ts';
 
 /**
@@ -146,8 +146,9 @@ export function reviewAddresses(context: Context, ended = new Map<string, Ended>
     const session = holder === null ? undefined : state.steerers.get(holder)?.session;
     if (holder === null || session === undefined) continue;
     const key = addressLease(address);
-    const { why = 'no node had it', former } = ended.get(key) ?? {};
-    grantLease(context, key, { holder, session, ttlMs, ...(former && { former }) }, nextToken(context));
+    const { why = 'no node had it', lease, former } = ended.get(key) ?? {};
+    const previous = inheritedHolders(state, { name, holder }, lease, former);
+    grantLease(context, key, { holder, session, ttlMs, ...previous }, nextToken(context));
     const summary = `holds ${address} (${name}): ${why}`;
     const { changes, index, timeMs } = context;
     // A few failovers of hundreds of allocated addresses would push operators' changes out of the audit log.

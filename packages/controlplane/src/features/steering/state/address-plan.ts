@@ -102,7 +102,7 @@ export function planAddresses(state: ReadonlyState, ended?: EndedLeases): Plan {
 
 /**
  * Returns the preferred nodes for which an address leaves a fit holder. A previous holder that is held down will get it
- * back, so a detour through a less preferred node would only cut its connections.
+ * back, so a detour through a less preferred node would only put its connections at risk.
  */
 function worthMoving(state: ReadonlyState, { prefer }: VirtualAddress, predecessor?: string): readonly string[] {
   const rank = predecessor !== undefined && heldDownMs(state, predecessor) > 0 ? prefer.indexOf(predecessor) : -1;
@@ -264,9 +264,9 @@ function lastResort(state: ReadonlyState, vip: VirtualAddress): string | null {
  * Moves addresses without a preference until no node has two more than another node that could take one. Each move
  * reduces the imbalance, so the loop terminates. Planning again after the moves gives the same result.
  *
- * An even load is not worth a broken connection, so an address whose previous holder has connections moves only back
- * to that node. Nor is it worth disturbing an established placement, as when other addresses are removed: either the
- * address or its new holder must be new.
+ * An even load is not worth a longer path for open connections, so an address whose previous holder has connections
+ * moves only back to that node. Nor is it worth disturbing an established placement, as when other addresses are
+ * removed: either the address or its new holder must be new.
  */
 function spread(
   state: ReadonlyState,
