@@ -8,6 +8,7 @@ import { LoopbackSites, type SiteName } from '../harness/loopback-sites.ts';
 
 const HOST = 'www.sites.test';
 const WAIT = { timeout: 30_000 };
+const isUp = ({ verdict }: { verdict: string }): boolean => verdict === 'up';
 
 it('keeps a site in the answers only while it has the pool, route and certificate of a name', async () => {
   await using sites = await LoopbackSites.start();
@@ -86,9 +87,22 @@ it('keeps a site in the answers only while it has the pool, route and certificat
   const warnings = async () => JSON.stringify(await get('ams', 'status'));
   await apply({});
   await expect.poll(warnings, WAIT).toMatch(/fra: www.sites.test may not fail over .* set hosts/);
+  // A shift is refused if only the pool of the record shows which host it is for.
+  const body = { route: 'blog.test', to: 'next', steps: [100] };
+  await apply({ pool: 'api' });
+  const shift = async () => (await sites.node('fra').call('POST', '/v1/shifts?guardMs=60000', { body })).body;
+  await expect.poll(async () => (await get('fra', 'health')).items.every(isUp), WAIT).toBe(true);
+  expect((await shift()).error).toMatchObject({ code: 'CONFLICT', hint: expect.stringContaining('Set hosts') });
   await apply({ hosts: ['Shop.test.'] });
   await until('fra', 'serving');
   expect(await warnings()).not.toContain('may not fail over');
   await put('fra', 'pools/next', { backends: [] });
   await until('fra', 'down pool next has 0 healthy');
+
+  // With hosts, the health of the name follows a shift.
+  await apply({ hosts: ['blog.test'], pool: 'api' });
+  await expect.poll(async () => (await get('fra', 'health')).items.every(isUp), WAIT).toBe(true);
+  await until('fra', 'serving');
+  expect(await shift()).toMatchObject({ status: 'watching' });
+  await expect.poll(async () => JSON.stringify(await get('fra', 'status')), WAIT).toContain('its route leads to next');
 });

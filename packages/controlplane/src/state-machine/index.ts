@@ -1,5 +1,5 @@
 /** The replicated state machine, as the other layers use it. What belongs to a feature is in that feature's entry. */
-export { backendDelta, compileRouting } from './routing.ts';
+export { backendDelta, compileListeners, compileRouting } from './routing.ts';
 export { FEATURE_LEVEL } from '../limits.ts';
 export type * from '../state/commands.ts';
 export { clusterLevel, raisableLevel } from '../state/feature-level.ts';

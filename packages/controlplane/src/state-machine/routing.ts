@@ -44,8 +44,22 @@ export function compileRouting(state: ReadonlyState, only?: Changes['items']): R
   const { index, revision, logTimeMs, affinityKey } = state.meta;
   const inOrder = <V>(list: ListName, get: (name: string) => V | undefined) =>
     (only === undefined ? servedNames(state, list) : [...only[list]]).flatMap((name) => get(name) ?? []);
-  const addresses = virtualAddressesOf(state);
   const listeners = inOrder('listeners', (name) => state.listeners.get(name));
+  return {
+    index,
+    revision,
+    logTimeMs,
+    listeners: compileListeners(state, listeners),
+    virtualAddresses: virtualAddressesOf(state).map(virtualIp),
+    pools: inOrder('pools', (name) => state.pools.get(name)).map((row) => poolSpec(state, row)),
+    certificates: inOrder('certificates', (name) => readServedItem(state, 'certificates', name)),
+    settings: { viaName: readSettings(state).viaName, affinityKey },
+  };
+}
+
+/** Adds the provided routes and the virtual addresses of the state to these listeners. */
+export function compileListeners(state: ReadonlyState, listeners: readonly StoredListener[]): ListenerSpec[] {
+  const addresses = virtualAddressesOf(state);
   const provided = readProvidedRoutes(
     state,
     listeners.map(({ name }) => name),
@@ -55,16 +69,7 @@ export function compileRouting(state: ReadonlyState, only?: Changes['items']): R
       routes,
       (provided.get(name) ?? []).map(({ route }) => route),
     );
-  return {
-    index,
-    revision,
-    logTimeMs,
-    listeners: listeners.map((listener) => listenerSpec({ ...listener, routes: routesOf(listener) }, addresses)),
-    virtualAddresses: addresses.map(virtualIp),
-    pools: inOrder('pools', (name) => state.pools.get(name)).map((row) => poolSpec(state, row)),
-    certificates: inOrder('certificates', (name) => readServedItem(state, 'certificates', name)),
-    settings: { viaName: readSettings(state).viaName, affinityKey },
-  };
+  return listeners.map((listener) => listenerSpec({ ...listener, routes: routesOf(listener) }, addresses));
 }
 
 /** Returns a backend's current weight, state and verdict, or undefined if the backend does not exist. */

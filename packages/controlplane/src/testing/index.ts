@@ -18,5 +18,6 @@ export { endpointsOf as dnsEndpoints } from '../features/steering/dns/endpoints.
 export { kernelServices } from '../features/steering/kernel-services.ts';
 export { compileRouting } from '../state-machine/index.ts';
 export { ClientPaths } from '../features/sites/client-paths.ts';
+export { lostFailover } from '../features/sites/lost-failover.ts';
 export { nameReport } from '../features/sites/name-report.ts';
 export { AppLog, type AppLogOptions } from '../features/apps/testing/app-log.ts';

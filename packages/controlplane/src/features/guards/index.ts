@@ -1,6 +1,6 @@
 /**
  * Guards: watch a change of the configuration and undo it if it does harm or is not confirmed. Shifts are guarded steps.
- * @dependsOn configuration, health, locks, overload, steering
+ * @dependsOn configuration, health, locks, overload, sites, steering
  */
 import { HARM_KINDS } from '@flotilla/shared/schema';
 import { type Family, sample } from '../../metrics/exposition.ts';
@@ -38,7 +38,7 @@ export const guards: Feature = (node) => {
     affected: node.gate.member?.service('conditions').affected() ?? [],
   });
   return {
-    routes: (app) => guardRoutes(app, node.api, readOwn),
+    routes: (app) => guardRoutes(app, node, readOwn),
     metrics: (member) => families(member?.host.state),
     clusterFindings: guardFindings,
     attach({ host }) {

@@ -3,15 +3,19 @@ import { FlotillaError, type Guard, type NodeReports } from '@flotilla/shared';
 import { closed } from '@flotilla/shared/schema';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import Type from 'typebox';
-import type { ApiContext } from '../../api/context.ts';
 import { conditions, fresh, list, NoQuery, ReadQuery } from '../../api/exchange.ts';
 import { addRoute } from '../../api/route.ts';
 import type { ClusterHost } from '../../host/cluster-host.ts';
+import type { NodeServices } from '../../node/feature.ts';
 import { guardOf, type GuardParameters, needGuardLevel, withGuardParameters } from '../configuration/index.ts';
+import { lostFailover } from '../sites/index.ts';
 import type { GuardShift } from './state/commands.ts';
 import { SHIFT_FIELDS } from './state/index.ts';
-import { latestShift } from './state/shift.ts';
+import { shifted, WHOLE_PERCENT } from './state/shift-steps.ts';
+import { latestShift, planShift } from './state/shift.ts';
 import type { GuardRow } from './state/tables.ts';
+
+type ShiftRequest = Pick<GuardShift, keyof typeof SHIFT_FIELDS>;
 
 const tags = ['configuration'];
 const params = closed({ revision: Type.Integer({ minimum: 0 }) });
@@ -22,7 +26,12 @@ const SUMMARIES = {
   abort: 'Undo a guarded change or a shift now',
 } as const;
 
-export function guardRoutes(app: FastifyInstance, context: ApiContext, readOwn: (cursor: string) => NodeReports): void {
+export function guardRoutes(
+  app: FastifyInstance,
+  node: Pick<NodeServices, 'api' | 'links'>,
+  readOwn: (cursor: string) => NodeReports,
+): void {
+  const { api: context, links } = node;
   const viewer = { role: 'viewer' } as const;
   addRoute(
     app,
@@ -82,7 +91,8 @@ export function guardRoutes(app: FastifyInstance, context: ApiContext, readOwn: 
         );
       await needGuardLevel(host);
       const { ifMatch: _ifMatch, ...origin } = conditions(request, host, () => true);
-      const body = request.body as Pick<GuardShift, keyof typeof SHIFT_FIELDS>;
+      const body = request.body as ShiftRequest;
+      await checkFailover(host, links, body);
       const { index, changed } = await host.propose({ type: 'guard.shift', ...body, guard, ...origin });
       return readGuard(host, changed ? index : (latestShift(host.state, body)?.revision ?? index));
     },
@@ -100,6 +110,23 @@ export function guardRoutes(app: FastifyInstance, context: ApiContext, readOwn: 
     },
     (request) => readOwn((request.query as { cursor?: string }).cursor ?? ''),
   );
+}
+
+/** Refuses a shift that would end the failover of a name. This needs the router, which the state machine does not have. */
+async function checkFailover(
+  host: ClusterHost,
+  { hostRoutes }: NodeServices['links'],
+  request: ShiftRequest,
+): Promise<void> {
+  // Before the last step, the routes still lead to the pool that a record names.
+  if (hostRoutes === undefined || !request.steps.includes(WHOLE_PERCENT)) return;
+  // The remedy may have just been applied through another node.
+  await host.read('linearizable');
+  const planned = planShift(host.state, request);
+  if (Array.isArray(planned)) return;
+  const last = { ...planned, percent: WHOLE_PERCENT };
+  const lost = lostFailover(host.state, hostRoutes, { ...planned, edit: (listener) => shifted(listener, last) });
+  if (lost !== null) throw new FlotillaError('CONFLICT', lost.message, { hint: lost.remedy });
 }
 
 const revisionOf = ({ params: given }: FastifyRequest): number => (given as { revision: number }).revision;

@@ -10,6 +10,8 @@ import { siteRoutes } from './routes.ts';
 import { Sites } from './sites.ts';
 import { siteChoice, siteFamilies, sitesStatus } from './status.ts';
 
+export { lostFailover } from './lost-failover.ts';
+
 declare module '../../node/member-hooks.ts' {
   interface MemberServices {
     readonly sites: Sites;

@@ -150,7 +150,10 @@ function reachedPercent(state: ReadonlyState, split: readonly { pool: string; we
   return own > 0 && tracksEdits(state) ? Math.floor((own * WHOLE_PERCENT) / left) : own;
 }
 
-function planShift(state: ReadonlyState, command: GuardShift): ShiftRow | [ErrorCode, string] {
+export function planShift(
+  state: ReadonlyState,
+  command: Selection & Pick<GuardShift, 'steps'>,
+): ShiftRow | [ErrorCode, string] {
   const { to } = command;
   if (!state.pools.has(to)) return ['NOT_FOUND', `there is no pool ${to}`];
   const selected = selectedRoutes(state, command);
