@@ -137,6 +137,7 @@ describe.skipIf(!isPossible)('a handover', () => {
 
     // Until the second node announces the address, its clients send to the third, whose next node is now the first.
     await release(last, 1_000, second.mac());
+    await poll('the forwarding to pause', () => !third.sh('nft list ruleset').includes('dup to'));
     const responses = client(ASK_NEW);
     await poll('unacknowledged data', () => /^0 +[1-9]/m.test(neighbor.sh('ss -Htn state established')));
     await next.hold(...addresses.map((it) => ({ ...it, token: it.token + 2_000, formerLink: third.mac() })));

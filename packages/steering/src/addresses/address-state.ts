@@ -70,7 +70,7 @@ export class AddressState {
   #rulesObstacle: string | null = null;
   #needsGate = false;
   #forwardedPorts: readonly number[] = [];
-  /** When this node last served the address while an earlier holder had connections, and the MAC address of that one. */
+  /** When this node last forwarded packets to an earlier holder, and the MAC address of that holder. */
   #forwarded = { atMs: -Infinity, link: '' };
   #nowMs = 0;
 

@@ -93,7 +93,7 @@ function untrackedRules({ ip, forwardedPorts }: MovedAddress, action: string): s
   return [`iif != lo ${familyOf(ip)} daddr ${ip} ${isUnknown} ${action}`];
 }
 
-/** A relay whose view is outdated may forward to the holder. The hop limit ends that loop, but `dup` does not check it. */
+/** A relay with an outdated view may forward to the holder. The hop limit ends that loop, but `dup` ignores it. */
 function copyToPrevious({ ip, linkName, previous, isRelay }: Adopted): string {
   const hasHopsLeft = isV6(ip) ? 'ip6 hoplimit > 1' : 'ip ttl > 1';
   return `${isRelay ? `${hasHopsLeft} ` : ''}dup to ${previous.ip} device "${linkName}"`;

@@ -112,7 +112,7 @@ export function guardRoutes(
   );
 }
 
-/** Refuses a shift that would end the failover of a name. This needs the router, which the state machine does not have. */
+/** Refuses a shift that would end the failover of a name. This needs the router, which the state machine lacks. */
 async function checkFailover(
   host: ClusterHost,
   { hostRoutes }: NodeServices['links'],
