@@ -2,5 +2,6 @@
 import { shareNode } from './edge.ts';
 import './databases.suite.ts';
 import './health-checks.suite.ts';
+import './pgbouncer.suite.ts';
 
 shareNode();

@@ -5,11 +5,10 @@ import { promisify } from 'node:util';
 import { waitFor } from '@flotilla/shared/testing';
 import { ExternalServer, postgresPrograms, type Scratch } from './tools.ts';
 
-/** Returns the arguments of `setpriv` that run a program, because PostgreSQL refuses to run as root. */
-const unprivileged = (program: string): string[] => [
-  ...(process.getuid?.() === 0 ? ['--reuid=postgres', '--regid=postgres', '--clear-groups'] : []),
-  `${postgresPrograms()}/${program}`,
-];
+/** The options of `setpriv` for PostgreSQL and PgBouncer, which refuse to run as root. */
+export const AS_POSTGRES = process.getuid?.() === 0 ? ['--reuid=postgres', '--regid=postgres', '--clear-groups'] : [];
+
+const unprivileged = (program: string): string[] => [...AS_POSTGRES, `${postgresPrograms()}/${program}`];
 
 /** Returns a new data directory: that of a primary, or of a standby for the server on `primaryPort`. */
 export async function createPostgres({ directory }: Scratch, primaryPort?: number): Promise<string> {

@@ -5,6 +5,8 @@ import type { ProbeResult } from './target.ts';
 export const SERVER_FULL = 'SERVER_FULL';
 /** The code of a probe that a server has refused because it is overloaded. Unlike a full server, it is down. */
 export const SERVER_BUSY = 'SERVER_BUSY';
+/** The code of a probe that a connection pooler has admitted, but not connected to its server. */
+export const NO_SERVER = 'NO_SERVER';
 /** The code of a probe to which a server has reported another role than the required one. */
 export const OTHER_ROLE = 'OTHER_ROLE';
 
@@ -14,7 +16,7 @@ export const DROPPED_CODES: ReadonlySet<string | undefined> = new Set(['ECONNRES
 export interface Outcome {
   readonly ok: boolean;
   readonly detail: string;
-  readonly code?: typeof SERVER_FULL | typeof SERVER_BUSY | typeof OTHER_ROLE | 'ECONNRESET';
+  readonly code?: typeof SERVER_FULL | typeof SERVER_BUSY | typeof NO_SERVER | typeof OTHER_ROLE | 'ECONNRESET';
 }
 
 export interface Attempt {

@@ -12,13 +12,13 @@ type Reply = 'wanted' | 'other' | 'full' | 'restarting';
 type Step = Reply | 'unreachable' | 'close' | 'reset';
 
 const message = (type: string, body: string) => `${type}\0\0\0${String.fromCharCode(body.length + 4)}${body}`;
-const session = (isStandby: string) =>
-  message('R', '\0\0\0\0') + message('S', `in_hot_standby\0${isStandby}\0`) + message('Z', 'I');
+const LOGIN = message('R', '\0\0\0\0') + message('Z', 'I');
+const session = (isStandby: string) => LOGIN + message('D', `\0\x01\0\0\0\x01${isStandby}`) + message('Z', 'I');
 const info = (role: string) => `+PONG\r\n$${role.length + 5}\r\nrole:${role}\r\n`;
 
 const POSTGRESQL = {
-  wanted: session('off'),
-  other: session('on'),
+  wanted: session('f'),
+  other: session('t'),
   full: message('E', 'C53300\0Msorry, too many clients already\0\0'),
   restarting: message('E', 'C57P03\0Mthe database system is starting up\0\0'),
 };
@@ -166,6 +166,12 @@ describe.each([
 it('counts a dropped connection as dead if the check is not that of a database', async () => {
   const check = { protocol: 'tcp', steps: [{ send: 'INFO', expect: 'role:master' }] };
   expect(await opinionsAfter(['wanted', 'reset', 'reset'], REDIS, check, false)).toBe('up dead');
+});
+
+it('keeps the connections of a pooler without a server, until another server is promoted', async () => {
+  const replies = { ...POSTGRESQL, full: LOGIN + message('E', 'C08P01\0Mquery_wait_timeout\0\0') };
+  const check = { protocol: 'postgresql', role: 'primary' };
+  expect(await opinionsBeside(['other', 'wanted', 'wanted'], replies, check)).toBe('up busy other-role');
 });
 
 it('keeps a full standby up if another server becomes a standby', async () => {

@@ -11,7 +11,7 @@
  * | another server of its pool is promoted to primary or master | `doubtful`, unless it is `other` |
  */
 import { checksForMaster, type FailureKind } from '@flotilla/shared';
-import { DROPPED_CODES, OTHER_ROLE, SERVER_BUSY, SERVER_FULL } from './attempt.ts';
+import { DROPPED_CODES, NO_SERVER, OTHER_ROLE, SERVER_BUSY, SERVER_FULL } from './attempt.ts';
 import type { ProbeTarget } from './target.ts';
 
 export interface RoleMemory {
@@ -25,7 +25,8 @@ const DATABASE_PROTOCOLS = new Set(['redis', 'postgresql', 'mysql']);
 
 /** A full Redis server with TLS drops the connection before the handshake. So does a port forwarder without a server. */
 function hasNoRoom({ target }: RoleMemory, code?: string): boolean {
-  return code === SERVER_FULL || (DROPPED_CODES.has(code) && DATABASE_PROTOCOLS.has(target.health.protocol));
+  if (code === SERVER_FULL || code === NO_SERVER) return true;
+  return DROPPED_CODES.has(code) && DATABASE_PROTOCOLS.has(target.health.protocol);
 }
 
 /** Classifies a result. A full server is `busy` even if it counts as up. */

@@ -2,8 +2,10 @@
  * The PostgreSQL check. Like pg_isready, it starts a session without a password, and counts a rejected login as
  * healthy. The server logs nothing if a client disconnects when it is asked for a password, or sends Terminate.
  *
- * With `role`, the login must succeed, because only then does the server report whether it is a standby.
+ * With `role`, the check logs in and queries the role. The parameter `in_hot_standby` of the login is not reliable:
+ * PgBouncer repeats the value of its first connection, even after the server has stopped or changed its role.
  */
+import { NO_SERVER } from '../attempt.ts';
 import { bufferOf, quote, quoteMessage, utf8 } from '../bytes.ts';
 import {
   type Conversation,
@@ -28,9 +30,16 @@ const TERMINATE = 'X\0\0\0\x04';
 /** The SQLSTATEs admin_shutdown, crash_shutdown and cannot_connect_now. */
 const UNAVAILABLE = new Set(['57P01', '57P02', '57P03']);
 const TOO_MANY_CONNECTIONS = '53300';
-/** PgBouncer uses the same SQLSTATE for most of its errors. */
+/** PgBouncer uses this SQLSTATE for most of its errors. */
+const POOLER_ERROR = '08P01';
 const POOLER_FULL = 'no more connections allowed';
 const ACCEPTING = 'accepting connections';
+const ROLE_QUERY = 'SELECT pg_catalog.pg_is_in_recovery()';
+/** The DataRow messages with one column of one byte. */
+const ROLE_OF_ROW: ReadonlyMap<string, string> = new Map([
+  ['\0\x01\0\0\0\x01f', 'primary'],
+  ['\0\x01\0\0\0\x01t', 'standby'],
+]);
 
 export function* checkPostgresql(peer: Conversation, { health, secret }: ProbeTarget): Reading<Outcome> {
   const { user = 'postgres', database = user, role, passwordSecret } = health;
@@ -47,20 +56,12 @@ export function* checkPostgresql(peer: Conversation, { health, secret }: ProbeTa
   const parameters = ['user', user, 'database', database, 'application_name', 'flotilla-probe'];
   peer.send(withLength(`${PROTOCOL_3_0}${utf8(parameters.join('\0'))}\0\0`));
   peer.expected = 'a PostgreSQL message';
-  let actualRole: string | null = null;
   for (;;) {
-    yield* peer.fill(5);
-    const length = bufferOf(peer.input.slice(1, 5)).readUInt32BE();
-    // This includes the plain text that the server sends if it cannot fork.
-    if (length < 4 || length > MESSAGE_MAX_BYTES || !/^[REKNSZv]/.test(peer.input))
-      return down(`not a PostgreSQL message: ${quote(peer.input)}`);
-    yield* peer.fill(1 + length);
-    const message = peer.take(1 + length);
-    const [type, body] = [message[0], message.slice(5)];
+    const message = yield* readMessage(peer);
+    if (message === null) return down(`not a PostgreSQL message: ${quote(peer.input)}`);
+    const { type, body } = message;
     if (type === 'E') return evaluateError(body, role);
-    if (type === 'Z') return role === undefined ? up(ACCEPTING) : evaluateRole(actualRole, role);
-    if (type === 'S' && body.startsWith('in_hot_standby\0'))
-      actualRole = body.endsWith('\0off\0') ? 'primary' : 'standby';
+    if (type === 'Z') return role === undefined ? up(ACCEPTING) : yield* checkRole(peer, role);
     if (type !== 'R') continue;
     if (body === AUTHENTICATION_OK) peer.closingMessage = TERMINATE;
     else {
@@ -69,6 +70,43 @@ export function* checkPostgresql(peer: Conversation, { health, secret }: ProbeTa
     }
   }
 }
+
+/** Returns null if the input is no message, such as the plain text that the server sends if it cannot fork. */
+function* readMessage(peer: Conversation): Reading<{ readonly type: string; readonly body: string } | null> {
+  yield* peer.fill(5);
+  const length = bufferOf(peer.input.slice(1, 5)).readUInt32BE();
+  if (length < 4 || length > MESSAGE_MAX_BYTES || !/^[REKNSZvTDC]/.test(peer.input)) return null;
+  yield* peer.fill(1 + length);
+  const message = peer.take(1 + length);
+  return { type: message.charAt(0), body: message.slice(5) };
+}
+
+function* checkRole(peer: Conversation, wanted: string): Reading<Outcome> {
+  // A pooler delays the query both if its server is gone and if all its connections to that server are in use.
+  peer.attempt.decided = noServer('logged in, but the query for the role got no result');
+  peer.send(`Q${withLength(`${ROLE_QUERY}\0`)}`);
+  const outcome = yield* readRole(peer, wanted);
+  peer.attempt.decided = null;
+  return outcome;
+}
+
+/** Reads up to ReadyForQuery, because a pooler discards its connection to the server if a client leaves earlier. */
+function* readRole(peer: Conversation, wanted: string): Reading<Outcome> {
+  let actual: string | undefined;
+  for (;;) {
+    const message = yield* readMessage(peer);
+    if (message === null) return down(`not a PostgreSQL message: ${quote(peer.input)}`);
+    const { type, body } = message;
+    if (type === 'E') {
+      const outcome = evaluateError(body, wanted);
+      return errorFields(body).get('C') === POOLER_ERROR ? noServer(outcome.detail) : outcome;
+    }
+    if (type === 'D') actual = ROLE_OF_ROW.get(body);
+    if (type === 'Z') return evaluateRole(actual, wanted);
+  }
+}
+
+const noServer = (detail: string): Outcome => ({ ...down(detail), code: NO_SERVER });
 
 /** Responds to one authentication request. Returns null if the login continues. */
 function authenticate(peer: Conversation, request: string, scram: ScramClient | null): Outcome | null {
@@ -86,8 +124,8 @@ function authenticate(peer: Conversation, request: string, scram: ScramClient | 
   return null;
 }
 
-function evaluateRole(actual: string | null, wanted: string): Outcome {
-  if (actual === null) return down('the server reports no role; that needs PostgreSQL 14 or later');
+function evaluateRole(actual: string | undefined, wanted: string): Outcome {
+  if (actual === undefined) return down('the query for the role returned an unexpected result');
   return actual === wanted ? up(actual) : otherRole(`role is ${actual}, expected ${wanted}`);
 }
 
@@ -99,8 +137,10 @@ function int32(value: number): string {
 
 const withLength = (body: string): string => int32(4 + body.length) + body;
 
+const errorFields = (body: string) => new Map(body.split('\0').map((field) => [field[0], field.slice(1)]));
+
 function evaluateError(body: string, role: string | undefined): Outcome {
-  const fields = new Map(body.split('\0').map((field) => [field[0], field.slice(1)]));
+  const fields = errorFields(body);
   const code = fields.get('C') ?? '';
   const message = fields.get('M') ?? body;
   if (!/^\w{5}$/.test(code)) return down(`error ${quoteMessage(message)}`);
