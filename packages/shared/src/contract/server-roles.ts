@@ -2,29 +2,32 @@
 import { checksForMaster } from './backend-grade.ts';
 import type { HealthSpec } from './snapshot.ts';
 
-export type PatroniRole = 'primary' | 'standby-leader' | 'sync-replica' | 'async-replica';
+export type PatroniRole = 'primary' | 'standby-leader' | 'sync-replica' | 'quorum-replica' | 'async-replica';
 
 const PRIMARY: readonly PatroniRole[] = ['primary'];
 const STANDBY_LEADER: readonly PatroniRole[] = ['standby-leader'];
 const SYNC: readonly PatroniRole[] = ['sync-replica'];
 const ASYNC: readonly PatroniRole[] = ['async-replica'];
-const NOT_ASYNC: readonly PatroniRole[] = [...PRIMARY, ...STANDBY_LEADER, ...SYNC];
+const QUORUM: readonly PatroniRole[] = ['quorum-replica'];
+const LEADER: readonly PatroniRole[] = [...PRIMARY, ...STANDBY_LEADER];
 
 /** The endpoints of Patroni that select servers by role. `/` equals `/primary`, but any web server has that path. */
 const PATRONI_ENDPOINTS: ReadonlyMap<string, readonly PatroniRole[]> = new Map([
   ['/primary', PRIMARY],
   ['/master', PRIMARY],
   ['/read-write', PRIMARY],
-  ['/leader', [...PRIMARY, ...STANDBY_LEADER]],
+  ['/leader', LEADER],
   ['/standby-leader', STANDBY_LEADER],
   ['/standby_leader', STANDBY_LEADER],
-  ['/replica', [...SYNC, ...ASYNC]],
+  ['/replica', [...SYNC, ...QUORUM, ...ASYNC]],
   ['/sync', SYNC],
   ['/synchronous', SYNC],
   ['/async', ASYNC],
   ['/asynchronous', ASYNC],
-  ['/read-only-sync', NOT_ASYNC],
-  ['/read-only-synchronous', NOT_ASYNC],
+  ['/quorum', QUORUM],
+  ['/read-only-sync', [...LEADER, ...SYNC]],
+  ['/read-only-synchronous', [...LEADER, ...SYNC]],
+  ['/read-only-quorum', [...LEADER, ...QUORUM]],
 ]);
 
 /** Returns the roles that pass a check if its server is Patroni, or undefined if the check selects no role there. */

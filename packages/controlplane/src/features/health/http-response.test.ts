@@ -32,6 +32,7 @@ const patroni = (role: string, rest: object = {}): Reply => [
   {},
   JSON.stringify({ state: 'running', role, ...rest }),
 ];
+const QUORUM_REPLICA = patroni('replica', { quorum_standby: true });
 const LATER = { 'retry-after': '1' };
 const SECURE: Reply = [301, { location: 'https://a.test/ready' }];
 const ADVICE = 'status 301, a redirect to HTTPS; add "X-Forwarded-Proto: https" to health.headers';
@@ -44,6 +45,11 @@ describe.each([false, true])('HTTP/2: %s', (http2) => {
     [{ path: '/primary' }, patroni('standby_leader'), 'other-role: status 503, running as standby-leader'],
     [{ path: '/replica?lag=1MB' }, patroni('master'), 'other-role: status 503, running as primary'],
     [{ path: '/async' }, patroni('replica', { sync_standby: true }), 'other-role: status 503, running as sync-replica'],
+    [{ path: '/quorum' }, patroni('primary'), 'other-role: status 503, running as primary'],
+    [{ path: '/read-only-quorum' }, patroni('replica'), 'other-role: status 503, running as async-replica'],
+    [{ path: '/async' }, QUORUM_REPLICA, 'other-role: status 503, running as quorum-replica'],
+    [{ path: '/quorum?lag=1MB' }, QUORUM_REPLICA, 'dead: status 503'],
+    [{ path: '/replica?lag=1MB' }, QUORUM_REPLICA, 'dead: status 503'],
     // These are a primary without the leader lock, a lagging replica, and a replica that does not run.
     [{ path: '/primary' }, patroni('primary'), 'dead: status 503'],
     [{ path: '/replica?lag=1MB' }, patroni('replica'), 'dead: status 503'],

@@ -79,5 +79,6 @@ function runningRole(body: string): PatroniRole | null {
   if (role === 'master' || role === 'primary') return 'primary';
   if (role === 'standby_leader') return 'standby-leader';
   if (role !== 'replica') return null;
+  if (report['quorum_standby'] === true) return 'quorum-replica';
   return report['sync_standby'] === true ? 'sync-replica' : 'async-replica';
 }
