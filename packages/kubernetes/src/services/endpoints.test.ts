@@ -65,6 +65,11 @@ describe('pods as targets', () => {
       ['10.0.0.1:80', '10.0.0.2:80 drains', '10.0.0.3:80 drains'],
     ],
     [
+      'counts a terminating pod as serving if that condition is absent',
+      [slice([pod('10.0.0.1', { conditions: { ready: false, terminating: true } })])],
+      ['10.0.0.1:80'],
+    ],
+    [
       'uses terminating pods that still serve if no other is ready',
       [slice([pod('10.0.0.2', { conditions: SERVING }), pod('10.0.0.3', { conditions: STOPPING })])],
       ['10.0.0.2:80', '10.0.0.3:80 drains'],

@@ -67,7 +67,7 @@ function machineOf(node: Node | undefined, service: Service): string | undefined
 
 /** The defaults of absent conditions are those of the EndpointSlice API. */
 export function conditionOf({ conditions = {} }: SliceEndpoint): 'ready' | 'serving' | 'stopping' | 'unready' {
-  const { ready = true, serving = ready, terminating = false } = conditions;
+  const { ready = true, serving = true, terminating = false } = conditions;
   // With `publishNotReadyAddresses`, a terminating pod is still marked as ready.
   if (terminating) return serving ? 'serving' : 'stopping';
   return ready ? 'ready' : 'unready';
