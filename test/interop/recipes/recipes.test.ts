@@ -24,7 +24,7 @@ import { BACKEND, CDN, HOST, hostOf, OFFICE, Site } from './site.ts';
 
 let site: Site;
 let around: Surroundings;
-/** The event streams that backends have begun, and that a test must end. */
+/** The responses that backends hold open, and that a test must end. */
 const streams: ServerResponse[] = [];
 const office = { localAddress: OFFICE };
 
@@ -44,7 +44,8 @@ async function startBackend(host: string, id: number): Promise<void> {
       if (request.url === '/stream') {
         response.writeHead(200, { 'content-type': 'text/event-stream' }).write('data: token\n\n');
         streams.push(response);
-      } else response.writeHead(200, seen).end(name);
+      } else if (request.url === '/held') streams.push(response);
+      else response.writeHead(200, seen).end(name);
     });
   });
   new WebSocketServer({ server }).on('connection', (socket) => {
@@ -256,6 +257,13 @@ const CHECKS: Readonly<Record<string, (recipe: string) => Promise<void>>> = {
     }
     expect(servers).toEqual(new Set(['33', '34']));
     expect(around.mcpServers.map(({ unknownCount }) => unknownCount)).toEqual([0, 0]);
+
+    const cancel = new AbortController();
+    const call = site.get('https://tools.example.test:8445/held', { method: 'POST', signal: cancel.signal });
+    const held = await waitFor('the call to reach a stateless server', () => streams.pop());
+    cancel.abort();
+    await expect(call).rejects.toThrow('aborted');
+    await waitFor('the server to notice the cancellation', () => held.closed, { timeoutMs: 10_000 });
   },
 
   async 'slow-workers'() {

@@ -28,7 +28,7 @@ export const BACKEND = /10\.0\.(\d+)\.(\d+):\d+/g;
 export const hostOf = (network: string): string => (network === '0' ? HOST : `127.3.0.${network}`);
 
 /** The ports of listeners, the last bytes of backend addresses, and the ports of the DNS provider. */
-const PORT_NAMES = '80 443 5432 8443 8444 9443 11 12 21 22 31 32 33 34 41 42 dns dns-api'.split(' ');
+const PORT_NAMES = '80 443 5432 8443 8444 8445 9443 11 12 21 22 31 32 33 34 41 42 dns dns-api'.split(' ');
 
 type Language = 'yaml' | 'sh' | 'ini';
 type Options = RequestOptions & { readonly body?: Buffer };
@@ -101,7 +101,7 @@ export class Site {
 
   /** Returns the scheme, host and port of a recipe's first app, with the port as it is printed. */
   originOf(recipe: string): string {
-    const page = read(`docs/recipes/${recipe}.md`);
+    const page = /```yaml\n.*?```/s.exec(read(`docs/recipes/${recipe}.md`))?.[0] ?? '';
     const [host = '', port = '443'] = [/^hosts: \[([\w.]+)/m, /^httpsPort: (\d+)/m].map(
       (field) => field.exec(page)?.[1],
     );
