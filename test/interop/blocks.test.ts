@@ -280,8 +280,11 @@ it.skipIf(!has('fail2ban-server'))('protects all nodes with the fail2ban recipe 
   for (const [, name, content = ''] of RECIPE.matchAll(/```ini\n# \/etc\/fail2ban\/(\S+)\n(.*?)```/gs))
     writeFileSync(`${directory}/${name}`, content.replace('/var/log/flotilla/access', `${scratch.directory}/n1`));
   writeFileSync(`${directory}/fail2ban.local`, '[Definition]\nlogtarget = STDOUT\ndbfile = None\n');
-  const command = `#!/bin/sh\nexec '${process.execPath}' '${REPOSITORY}packages/cli/src/main.ts' "$@"\n`;
-  chmodSync(scratch.file('flotilla', command), 0o755);
+  const script = (name: string, lines: string) => chmodSync(scratch.file(name, `#!/bin/sh\n${lines} "$@"\n`), 0o755);
+  // The first block fails, as it would without a quorum.
+  const failOnce = `! mkdir '${directory}/failed' 2>/dev/null || exit 1`;
+  script('flotilla', `${failOnce}\nexec '${process.execPath}' '${REPOSITORY}packages/cli/src/main.ts'`);
+  script('fail2ban-client', `exec /usr/bin/fail2ban-client -c '${directory}' -s '${directory}/socket'`);
   const env = [`PATH=${scratch.directory}:/usr/bin:/bin`, `FLOTILLA_DIR=${n1.directory}`];
   const files = ['-c', directory, '-s', `${directory}/socket`, '-p', `${directory}/pid`];
   const server = await ExternalServer.start('env', [...env, 'fail2ban-server', '-f', ...files, 'start'], []);
@@ -290,6 +293,8 @@ it.skipIf(!has('fail2ban-server'))('protects all nodes with the fail2ban recipe 
 
   const login = { host: hostOf('n1'), port: secure, method: 'POST', path: '/login' };
   for (let count = 0; count < 4; count++) expect(await get(other, login)).toBe(401);
+  for (let count = 0; count < 5; count++) expect(await get(client, login)).toBe(401);
+  await waitFor('the failed ban', () => server.output.includes('Failed to execute ban'));
   for (const path of ['/login', '/login?a', '/Login', '/%6cogin', '//login'])
     expect(await get(client, { ...login, path })).toBe(401);
   await waitFor('the ban', async () => String(await onAllNodes(client, { port: secure })) === String(RESET));
