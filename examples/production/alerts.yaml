@@ -346,7 +346,10 @@ groups:
           description: Removed tokens may still work, and a restart may fail. `flotilla doctor` shows the reason.
 
       - alert: FlotillaCertificateEnds
-        expr: min by (job, use, name) (flotilla_certificate_expiry_timestamp_seconds) - time() < 14 * 86400
+        # Nodes before 0.8.0 have only the second metric.
+        expr: >-
+          min by (job, use, name) (flotilla_certificate_warning_timestamp_seconds
+          or flotilla_certificate_expiry_timestamp_seconds - 14 * 86400) < time()
         labels: { severity: warning }
         annotations:
           summary: The {{ $labels.use }} certificate {{ $labels.name }} expires within two weeks

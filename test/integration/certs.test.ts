@@ -3,11 +3,13 @@
  * without their intermediate. `openssl s_client` verifies the result of each upload.
  */
 import { execFile, execFileSync } from 'node:child_process';
-import { mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { X509Certificate } from 'node:crypto';
+import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { checkCertificates } from '@flotilla/shared/runtime';
 import { waitFor } from '@flotilla/shared/testing';
 import { Cluster } from '../harness/cluster.ts';
 import { flotilla } from '../harness/process.ts';
@@ -120,6 +122,50 @@ async function uploadCompleteChain(): Promise<void> {
 it('warns of a missing intermediate until the complete chain is uploaded', async () => {
   await uploadWithoutIntermediate();
   await uploadCompleteChain();
+});
+
+it('warns about a six-day certificate only in the last quarter of its lifetime', async () => {
+  const { call } = cluster.node('n1');
+  onTestFinished(async () => void (await call('DELETE', '/v1/certificates/short')));
+  issue('short', null, 6, 'subjectAltName=DNS:short.example\n');
+  const put = await certs('put', 'short', file('short.crt'), file('short.key'));
+  expect([put.code, put.stderr]).toEqual([0, expect.not.stringContaining('expires')]);
+  expect(JSON.stringify((await call('GET', '/v1/status')).body.warnings)).not.toContain('expires');
+
+  const [certPem = '', keyPem = ''] = ['short.crt', 'short.key'].map((name) => readFileSync(file(name), 'utf8'));
+  const warningMs = new X509Certificate(certPem).validToDate.getTime() - 36 * 3_600_000;
+  expect((await call('GET', '/metrics')).body).toContain(
+    `flotilla_certificate_warning_timestamp_seconds{use="listener",name="short"} ${warningMs / 1_000}`,
+  );
+  expect(checkCertificates([{ name: 'short', certPem, keyPem }], warningMs + 1).warnings).toMatchObject([
+    { message: expect.stringContaining('expires on') },
+  ]);
+});
+
+it('warns about a client certificate that OpenSSL refuses for that purpose, also when it replaces another', async () => {
+  const { call } = cluster.node('n1');
+  onTestFinished(async () => {
+    for (const path of ['pools/mutual', 'certificates/client']) await call('DELETE', `/v1/${path}`);
+  });
+  const upload = async (extensions: string) => {
+    issue('client', 'root', 90, `subjectAltName=DNS:client.example\n${extensions}`);
+    const { code, stderr } = await certs('put', 'client', file('client.crt'), file('client.key'));
+    expect(code, stderr).toBe(0);
+    const verify = run('openssl', ['verify', '-purpose', 'sslclient', '-CAfile', file('root.crt'), file('client.crt')]);
+    const isRefused = await verify.then(
+      () => false,
+      () => true,
+    );
+    return [isRefused, stderr.includes('not issued for client authentication')];
+  };
+  expect(await upload('extendedKeyUsage=serverAuth')).toEqual([true, false]);
+  const { body } = await call('PUT', '/v1/pools/mutual', {
+    body: { upstream: { tls: { clientCertificate: 'client' } } },
+  });
+  expect(JSON.stringify(body.warnings)).toContain('not issued for client authentication');
+  expect(await upload('extendedKeyUsage=serverAuth,clientAuth')).toEqual([false, false]);
+  expect(await upload('')).toEqual([false, false]);
+  expect(await upload('extendedKeyUsage=serverAuth')).toEqual([true, true]);
 });
 
 it('accepts certificates of a private root that is known to the cluster', async () => {

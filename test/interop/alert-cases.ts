@@ -345,6 +345,15 @@ export const CASES: Readonly<Record<string, readonly Case[]>> = {
     silent('1m', {
       'flotilla_certificate_expiry_timestamp_seconds{instance="n1",use="node",name="n1"}': always(15 * DAY_SECONDS),
     }),
+    {
+      series: {
+        'flotilla_certificate_expiry_timestamp_seconds{use="listener",name="fresh"}': always(6 * DAY_SECONDS),
+        'flotilla_certificate_warning_timestamp_seconds{use="listener",name="fresh"}': always(4 * DAY_SECONDS),
+        'flotilla_certificate_warning_timestamp_seconds{use="listener",name="stale"}': always(0),
+      },
+      at: '1m',
+      fires: [{ use: 'listener', name: 'stale' }],
+    },
   ],
   FlotillaCertificateIncomplete: [
     {

@@ -16,7 +16,12 @@ export interface CertificateFacts {
 const FIRST_CERTIFICATE = /-----BEGIN (?:X509 |TRUSTED )?CERTIFICATE-----([^-]+)-----END/;
 const TAG = { utcTime: 0x17, dnsName: 0x82, version: 0xa0, extensions: 0xa3 } as const;
 const SUBJECT_ALT_NAME = Buffer.from('551d11', 'hex');
+const EXTENDED_KEY_USAGE = Buffer.from('551d25', 'hex');
+const CLIENT_AUTH = Buffer.from('2b06010505070302', 'hex');
 const LONG_LENGTH = 0x80;
+const WARNING_MAX_MS = 14 * 86_400_000;
+/** ACME clients and cert-manager renew with a third of the lifetime left, or earlier. */
+const WARNING_LIFETIME_RATIO = 1 / 4;
 
 interface Element {
   readonly tag: number;
@@ -25,21 +30,35 @@ interface Element {
 
 /** Returns the earliest expiry time in a chain, or Infinity if it contains no certificate. */
 export function chainEndMs(pem: string): number {
-  const blocks = pem.split(/(?=-----BEGIN )/);
-  return Math.min(...blocks.map((block) => certificateFacts(block)?.notAfterMs ?? Infinity));
+  return Math.min(...chainOf(pem).map(({ notAfterMs }) => notAfterMs));
 }
+
+/** Returns the earliest time from which a certificate of a chain causes a warning, or Infinity if it contains none. */
+export function chainWarningMs(pem: string): number {
+  return Math.min(...chainOf(pem).map(({ notBeforeMs, notAfterMs }) => expiryWarningMs(notBeforeMs, notAfterMs)));
+}
+
+/**
+ * Returns the time from which a configured certificate causes a warning. With a fixed period, a short-lived certificate
+ * would always cause one, which would hide that its renewals have stopped.
+ */
+export function expiryWarningMs(notBeforeMs: number, notAfterMs: number): number {
+  return notAfterMs - Math.min(WARNING_MAX_MS, (notAfterMs - notBeforeMs) * WARNING_LIFETIME_RATIO);
+}
+
+const chainOf = (pem: string): CertificateFacts[] =>
+  pem.split(/(?=-----BEGIN )/).flatMap((block) => certificateFacts(block) ?? []);
 
 /** Reads the first certificate in `pem`. Returns null if there is none or it is malformed. */
 export function certificateFacts(pem: string): CertificateFacts | null {
   try {
-    const [certificate] = elements(Buffer.from(FIRST_CERTIFICATE.exec(pem)?.[1] ?? '', 'base64'));
-    const fields = children(children(certificate)[0]).filter(({ tag }) => tag !== TAG.version);
+    const fields = fieldsOf(pem);
     const [, , , validity, , publicKey] = fields;
     const [notBefore, notAfter] = children(validity);
     const [algorithm] = children(children(publicKey)[0]);
     if (notBefore === undefined || notAfter === undefined || algorithm === undefined) return null;
     return {
-      dnsNames: dnsNames(fields.find(({ tag }) => tag === TAG.extensions)),
+      dnsNames: dnsNames(fields),
       notBeforeMs: timeMs(notBefore),
       notAfterMs: timeMs(notAfter),
       keyAlgorithm: algorithm.content.toString('hex'),
@@ -50,14 +69,34 @@ export function certificateFacts(pem: string): CertificateFacts | null {
   }
 }
 
-function dnsNames(extensions: Element | undefined): string[] {
-  for (const extension of children(children(extensions)[0])) {
+/** True if the first certificate in `pem` lists its purposes, and client authentication is not among them. */
+export function excludesClientAuth(pem: string): boolean {
+  try {
+    const purposes = extensionItems(fieldsOf(pem), EXTENDED_KEY_USAGE);
+    return purposes.length > 0 && !purposes.some(({ content }) => content.equals(CLIENT_AUTH));
+  } catch {
+    // A DER length exceeds the input, which the validation of the certificate reports.
+    return false;
+  }
+}
+
+function fieldsOf(pem: string): Element[] {
+  const [certificate] = elements(Buffer.from(FIRST_CERTIFICATE.exec(pem)?.[1] ?? '', 'base64'));
+  return children(children(certificate)[0]).filter(({ tag }) => tag !== TAG.version);
+}
+
+/** Returns the items of an extension whose value is a sequence, or none if it is absent. */
+function extensionItems(fields: readonly Element[], id: Buffer): Element[] {
+  for (const extension of children(children(fields.find(({ tag }) => tag === TAG.extensions))[0])) {
     const parts = children(extension);
-    if (parts[0]?.content.equals(SUBJECT_ALT_NAME) !== true) continue;
-    const names = children(children(parts.at(-1))[0]).filter(({ tag }) => tag === TAG.dnsName);
-    return names.map(({ content }) => content.toString('latin1').toLowerCase());
+    if (parts[0]?.content.equals(id) === true) return children(children(parts.at(-1))[0]);
   }
   return [];
+}
+
+function dnsNames(fields: readonly Element[]): string[] {
+  const names = extensionItems(fields, SUBJECT_ALT_NAME).filter(({ tag }) => tag === TAG.dnsName);
+  return names.map(({ content }) => content.toString('latin1').toLowerCase());
 }
 
 function timeMs({ tag, content }: Element): number {

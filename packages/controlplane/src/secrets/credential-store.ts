@@ -5,14 +5,24 @@
 import type { X509Certificate } from 'node:crypto';
 import type { CertificateAge, CertificateSpec } from '@flotilla/shared';
 import {
-  CERTIFICATE_WARN_MS,
   certificateLabel,
   certificatesOf,
   chainAdvice,
   chainEndMs,
+  chainWarningMs,
   missingIssuer,
 } from '@flotilla/shared/runtime';
 import type { Credentials } from '../ports.ts';
+
+/** `warnFrom` is optional in the API only because older nodes lack it. */
+export type LocalAge = CertificateAge & { readonly warnFrom: string };
+
+interface ConfiguredFacts extends Pick<LocalAge, 'validTo' | 'warnFrom'> {
+  readonly endMs: number;
+  missingIssuer: string | null;
+  /** The CA certificates against which `missingIssuer` was computed. */
+  among: string | null;
+}
 
 interface Validity {
   readonly subject: string;
@@ -20,21 +30,19 @@ interface Validity {
 }
 
 const DAY_MS = 86_400_000;
+/** The files of a node are replaced by hand, so this does not depend on their lifetime. */
+const OWN_WARNING_MS = 14 * DAY_MS;
 const CHAIN_CHECKS_PER_CALL_COUNT = 32;
+
+const iso = (ms: number): string => new Date(ms).toISOString();
 
 export class CredentialStore {
   #current: Credentials;
   readonly #configured: () => Iterable<CertificateSpec>;
   /** Caches parsed certificates by PEM text, because status requests are frequent and certificates rarely change. */
   #spans = new Map<string, readonly Validity[]>();
-  /**
-   * Caches checks by configuration row. `among` is the set of CA certificates against which `missingIssuer` was
-   * computed.
-   */
-  readonly #facts = new WeakMap<
-    CertificateSpec,
-    { readonly endMs: number; readonly validTo: string; missingIssuer: string | null; among: string | null }
-  >();
+  /** Caches checks by configuration row. */
+  readonly #facts = new WeakMap<CertificateSpec, ConfiguredFacts>();
 
   /** `configured` returns the certificates in the replicated configuration. */
   constructor(credentials: Credentials, configured: () => Iterable<CertificateSpec>) {
@@ -51,12 +59,12 @@ export class CredentialStore {
   }
 
   /** Returns the expiry of every certificate, starting with the node's own. */
-  ages(nowMs: number): CertificateAge[] {
+  ages(nowMs: number): LocalAge[] {
     return [...this.ownAges(nowMs), ...this.configuredAges(nowMs)];
   }
 
   /** Returns the expiry of the certificates in the files of this node. */
-  ownAges(nowMs: number): CertificateAge[] {
+  ownAges(nowMs: number): LocalAge[] {
     const { raftTls, apiTls } = this.#current;
     const spans = new Map<string, readonly Validity[]>();
     const read = (pem: string): readonly Validity[] => {
@@ -64,10 +72,10 @@ export class CredentialStore {
       spans.set(pem, known);
       return known;
     };
-    const ages: CertificateAge[] = [];
+    const ages: LocalAge[] = [];
     const add = (use: CertificateAge['use'], name: string, { endMs }: Validity): void => {
       const daysLeft = Math.floor((endMs - nowMs) / DAY_MS);
-      ages.push({ use, name, validTo: new Date(endMs).toISOString(), daysLeft });
+      ages.push({ use, name, validTo: iso(endMs), warnFrom: iso(endMs - OWN_WARNING_MS), daysLeft });
     };
     const addChain = (use: CertificateAge['use'], pem: string): void => {
       const chain = read(pem);
@@ -85,7 +93,7 @@ export class CredentialStore {
    * Returns the expiry of the configured certificates. Verifying a chain takes about a millisecond, so each call
    * verifies only a limited number.
    */
-  configuredAges(nowMs: number): CertificateAge[] {
+  configuredAges(nowMs: number): LocalAge[] {
     const configured = [...this.#configured()];
     const among = configured.reduce((all, { certPem, keyPem }) => (keyPem === '' ? all + certPem : all), '');
     let authorities: X509Certificate[] | undefined;
@@ -95,13 +103,17 @@ export class CredentialStore {
       if (facts === undefined) {
         const endMs = chainEndMs(row.certPem);
         if (!Number.isFinite(endMs)) return [];
-        this.#facts.set(
-          row,
-          (facts = { endMs, validTo: new Date(endMs).toISOString(), missingIssuer: null, among: null }),
-        );
+        const warnFrom = iso(chainWarningMs(row.certPem));
+        this.#facts.set(row, (facts = { endMs, validTo: iso(endMs), warnFrom, missingIssuer: null, among: null }));
       }
       const daysLeft = Math.floor((facts.endMs - nowMs) / DAY_MS);
-      const age = { use: 'listener', name: row.name, validTo: facts.validTo, daysLeft } as const;
+      const age = {
+        use: 'listener',
+        name: row.name,
+        validTo: facts.validTo,
+        warnFrom: facts.warnFrom,
+        daysLeft,
+      } as const;
       if (row.keyPem === '') return age;
       if (facts.among !== among && checksLeft-- > 0) {
         facts.missingIssuer = missingIssuer(certificatesOf(row.certPem), (authorities ??= certificatesOf(among)));
@@ -120,12 +132,12 @@ const REMEDY: Readonly<Record<CertificateAge['use'], string>> = {
 };
 
 /** True for certificates that the status lists: the node's own, and configured ones that have warnings. */
-export function worthShowing(age: CertificateAge): boolean {
+export function worthShowing(age: LocalAge): boolean {
   return age.use !== 'listener' || certificateWarnings(age).length > 0;
 }
 
 /** Returns warnings about expiry and incomplete chains, if any. */
-export function certificateWarnings(age: CertificateAge): string[] {
+export function certificateWarnings(age: LocalAge): string[] {
   const { use, name, missingIssuer: missing = null } = age;
   return [
     expiryWarning(age),
@@ -134,8 +146,8 @@ export function certificateWarnings(age: CertificateAge): string[] {
 }
 
 /** Returns a warning if the certificate has expired or expires soon, otherwise null. */
-export function expiryWarning({ use, name, validTo, daysLeft }: CertificateAge): string | null {
-  if (daysLeft * DAY_MS >= CERTIFICATE_WARN_MS) return null;
+export function expiryWarning({ use, name, validTo, warnFrom, daysLeft }: LocalAge): string | null {
+  if (Date.now() < Date.parse(warnFrom)) return null;
   const when = daysLeft < 0 ? 'expired on' : `expires in ${daysLeft} days, on`;
   return `the ${use} certificate ${name} ${when} ${validTo}: ${REMEDY[use]}`;
 }

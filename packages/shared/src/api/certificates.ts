@@ -9,6 +9,7 @@ const ChainSummarySchema = object({
   issuer: string('The organization and common name of the issuer of the first certificate.'),
   validFrom: string('The latest start of validity in the chain, in ISO 8601.'),
   validTo: string('The earliest expiry in the chain, in ISO 8601.'),
+  warnFrom: optional(string('The time from which the expiry of an uploaded chain causes a warning, in ISO 8601.')),
   length: integer('The number of certificates in the chain or bundle.'),
   expiresFirst: optional(string('The certificate that expires at `validTo`, unless that is the leaf or the only one.')),
   missingIssuer: optional(string('The issuer of the leaf, if the chain lacks its certificate.')),

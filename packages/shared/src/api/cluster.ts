@@ -39,6 +39,7 @@ const CertificateAgeSchema = object({
   name: string('Its subject, or its name in the configuration.'),
   validTo: string('Expiry in ISO 8601. For a chain, the earliest expiry.'),
   daysLeft: integer('Negative after the expiry.'),
+  warnFrom: optional(string('The time from which the expiry causes a warning, in ISO 8601.')),
   missingIssuer: optional(nullable(string(), 'Only for listeners: the issuer, if the chain lacks its certificate.')),
 });
 

@@ -4,13 +4,11 @@
  */
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { createSecureContext } from 'node:tls';
+import { expiryWarningMs } from '../certificate-facts.ts';
 import { errorText, type ErrorDetail } from '../errors.ts';
 import { certificateLabel, chainAdvice, missingIssuer } from './certificate-chain.ts';
 import type { CertificateConfig } from '../schema/index.ts';
 
-const DAY_MS = 86_400_000;
-/** Certificates that expire within this time cause a warning. */
-export const CERTIFICATE_WARN_MS = 14 * DAY_MS;
 const PEM_BLOCK = /-----BEGIN (?:X509 |TRUSTED )?CERTIFICATE-----[^-]+-----END (?:X509 |TRUSTED )?CERTIFICATE-----/g;
 /** The curves that have a signature scheme in RFC 8446 §4.2.3. */
 const TLS_CURVES = ['prime256v1', 'secp384r1', 'secp521r1'];
@@ -119,7 +117,7 @@ function checkValidityPeriod(certificate: X509Certificate, path: string, nowMs: 
   const name = certificateLabel(certificate);
   const endMs = Date.parse(certificate.validTo);
   if (endMs < nowMs) warnings.push({ path, message: `"${name}" expired on ${certificate.validTo}` });
-  else if (endMs - nowMs < CERTIFICATE_WARN_MS)
+  else if (nowMs > expiryWarningMs(Date.parse(certificate.validFrom), endMs))
     warnings.push({ path, message: `"${name}" expires on ${certificate.validTo}` });
   if (Date.parse(certificate.validFrom) > nowMs) {
     warnings.push({ path, message: `"${name}" is not valid before ${certificate.validFrom}` });

@@ -1,7 +1,7 @@
 /** Extracts what an operator wants to know from parsed certificates. */
 import type { X509Certificate } from 'node:crypto';
 import { canonicalIp, type CertificateStatus, type ChainEntry } from '@flotilla/shared';
-import { issuerOf, subjectOf } from '@flotilla/shared/runtime';
+import { expiryWarningMs, issuerOf, subjectOf } from '@flotilla/shared/runtime';
 
 export type ChainFacts = Pick<CertificateStatus, 'names' | 'chain'>;
 
@@ -26,6 +26,9 @@ function namesOf(certificate: X509Certificate): string[] {
 
 const iso = (text: string): string => new Date(text).toISOString();
 
+const warningMs = ({ validFrom, validTo }: X509Certificate): number =>
+  expiryWarningMs(Date.parse(validFrom), Date.parse(validTo));
+
 export function chainFacts(chain: readonly X509Certificate[], kind: CertificateStatus['kind']): ChainFacts {
   const endMs = ({ validTo }: X509Certificate): number => Date.parse(validTo);
   const [leaf] = chain;
@@ -47,6 +50,7 @@ export function chainFacts(chain: readonly X509Certificate[], kind: CertificateS
       issuer: shortName(issuerOf(leaf)),
       validFrom: new Date(startMs).toISOString(),
       validTo: iso(earliest.validTo),
+      warnFrom: new Date(Math.min(...chain.map(warningMs))).toISOString(),
       length: chain.length,
       ...((earliest !== leaf || (isBundle && chain.length > 1)) && { expiresFirst: label(earliest) }),
     },

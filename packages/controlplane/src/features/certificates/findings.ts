@@ -1,14 +1,12 @@
 /** Reports certificates that expire soon or lack an intermediate. The status has its own warnings about them. */
-import type { CertificateAge } from '@flotilla/shared';
-import { CERTIFICATE_WARN_MS } from '@flotilla/shared/runtime';
 import type { Finding } from '../../node/finding.ts';
-import { certificateWarnings, expiryWarning } from '../../secrets/credential-store.ts';
+import { certificateWarnings, expiryWarning, type LocalAge } from '../../secrets/credential-store.ts';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 
-const sinceMsOf = ({ validTo }: CertificateAge): number => Date.parse(validTo) - CERTIFICATE_WARN_MS;
+const sinceMsOf = ({ warnFrom }: LocalAge): number => Date.parse(warnFrom);
 
 /** For the certificates in the configuration. */
-export function configuredFindings(state: ReadonlyState, ages: readonly CertificateAge[]): Finding[] {
+export function configuredFindings(state: ReadonlyState, ages: readonly LocalAge[]): Finding[] {
   const isServed = (name: string): boolean =>
     [...state.listeners.entries()].some(([, { tls }]) => tls?.certificates.includes(name) === true);
   return ages.flatMap((age) => {
@@ -27,7 +25,7 @@ export function configuredFindings(state: ReadonlyState, ages: readonly Certific
 }
 
 /** For the certificates in the files of this node. All nodes have the same CA. */
-export function ownFindings(nodeId: string, ages: readonly CertificateAge[]): Finding[] {
+export function ownFindings(nodeId: string, ages: readonly LocalAge[]): Finding[] {
   return ages.flatMap((age): Finding[] => {
     const summary = expiryWarning(age);
     if (summary === null) return [];

@@ -4,7 +4,7 @@
  */
 import type { Feature } from '../../node/feature.ts';
 import { configuredFindings, ownFindings } from './findings.ts';
-import { chainFamily, expiryFamily } from './metrics.ts';
+import { chainFamily, expiryFamily, warningFamily } from './metrics.ts';
 import { StatusList } from './status-list.ts';
 import { statusRoutes } from './status-routes.ts';
 
@@ -14,7 +14,7 @@ export const certificates: Feature = ({ api, credentials }) => {
     routes: (app) => statusRoutes(app, api, statusList),
     metrics() {
       const ages = credentials.ages(Date.now());
-      return [expiryFamily(ages), chainFamily(ages)];
+      return [expiryFamily(ages), warningFamily(ages), chainFamily(ages)];
     },
     clusterFindings: (state) => configuredFindings(state, credentials.configuredAges(Date.now())),
     attach: () => ({ findings: () => ownFindings(api.nodeId, credentials.ownAges(Date.now())) }),

@@ -1,27 +1,39 @@
 /** Metrics for the certificates in the configuration and for the node's own certificates. */
 import type { CertificateAge } from '@flotilla/shared';
 import { type Family, type Labels, sample } from '../../metrics/exposition.ts';
+import type { LocalAge } from '../../secrets/credential-store.ts';
+
+export function expiryFamily(ages: readonly CertificateAge[]): Family {
+  const help = 'Expiry time of a certificate, in seconds since 1970.';
+  return timeFamily('flotilla_certificate_expiry_timestamp_seconds', help, ages, ({ validTo }) => validTo);
+}
+
+/** examples/production/alerts.yaml alerts on this. */
+export function warningFamily(ages: readonly LocalAge[]): Family {
+  const help = 'Time from which the expiry of a certificate causes a warning, in seconds since 1970.';
+  return timeFamily('flotilla_certificate_warning_timestamp_seconds', help, ages, ({ warnFrom }) => warnFrom);
+}
 
 /**
- * The expiry time of each certificate. examples/production/alerts.yaml alerts on it. During a CA rotation, two certificates
- * may have the same name. Prometheus rejects duplicate samples, so the earlier expiry is reported.
+ * During a CA rotation, two certificates may have the same name. Prometheus rejects duplicate samples, so the earlier
+ * time is reported.
  */
-export function expiryFamily(ages: readonly CertificateAge[]): Family {
-  const expiries = new Map<string, { readonly labels: Labels; readonly seconds: number }>();
-  for (const { use, name, validTo } of ages) {
-    const seconds = Date.parse(validTo) / 1_000;
-    const known = expiries.get(`${use} ${name}`);
+function timeFamily<Age extends CertificateAge>(
+  metric: string,
+  help: string,
+  ages: readonly Age[],
+  timeOf: (age: Age) => string,
+): Family {
+  const earliest = new Map<string, { readonly labels: Labels; readonly seconds: number }>();
+  for (const age of ages) {
+    const { use, name } = age;
+    const seconds = Date.parse(timeOf(age)) / 1_000;
+    const known = earliest.get(`${use} ${name}`);
     if (known === undefined || seconds < known.seconds)
-      expiries.set(`${use} ${name}`, { labels: { use, name }, seconds });
+      earliest.set(`${use} ${name}`, { labels: { use, name }, seconds });
   }
-  return {
-    name: 'flotilla_certificate_expiry_timestamp_seconds',
-    help: 'Expiry time of a certificate, in seconds since 1970.',
-    type: 'gauge',
-    lines: [...expiries.values()].map(({ labels, seconds }) =>
-      sample('flotilla_certificate_expiry_timestamp_seconds', labels, seconds),
-    ),
-  };
+  const lines = [...earliest.values()].map(({ labels, seconds }) => sample(metric, labels, seconds));
+  return { name: metric, help, type: 'gauge', lines };
 }
 
 /** Reports whether each listener certificate includes the certificate of its issuer. */

@@ -1,5 +1,5 @@
-/** Certificates that do not fit the listeners: a host that none covers, and a certificate that is never presented. */
-import { certificateFacts } from '../../certificate-facts.ts';
+/** Certificates that do not fit their use: a host that none covers, one that is never presented, and one for servers only. */
+import { certificateFacts, excludesClientAuth } from '../../certificate-facts.ts';
 import type { ErrorDetail } from '../../errors.ts';
 import { isIpv4 } from '../../net/index.ts';
 import { acmeDomains } from '../certificates/acme.ts';
@@ -63,3 +63,31 @@ export function* unlistedCertificates({ certificates, listeners, pools }: Config
         message: `is never presented; add "${name}" to tls.certificates of a listener, or remove it`,
       };
 }
+
+/** `includes` selects the pairs of a pool and a certificate to check. */
+export function* serverOnlyCertificates(
+  { certificates, pools }: Config,
+  includes: (pool: string, certificate: string) => boolean,
+): Generator<ErrorDetail> {
+  let byName: Map<string, CertificateConfig> | undefined;
+  for (const [at, { name: pool, upstream, health }] of pools.entries())
+    for (const [field, tls] of [
+      ['upstream.tls', upstream.tls],
+      ['health.tlsOptions', health.tlsOptions],
+    ] as const) {
+      const name = tls?.clientCertificate;
+      if (!name || !includes(pool, name)) continue;
+      const certificate = (byName ??= new Map(certificates.map((each) => [each.name, each]))).get(name);
+      if (certificate === undefined || !isServerOnly(certificate)) continue;
+      yield {
+        path: `pools[${at}].${field}.clientCertificate`,
+        message: `"${name}" is not issued for client authentication, so backends of pool "${pool}" that verify it refuse the nodes; use a certificate from your own CA with the extended key usage clientAuth`,
+      };
+    }
+}
+
+/** Let's Encrypt has not issued certificates for clients since July 2026. Private ACME CAs usually do. */
+const isServerOnly = ({ acme, certPem }: CertificateConfig): boolean =>
+  acme === undefined
+    ? excludesClientAuth(certPem)
+    : URL.parse(acme.directory)?.hostname.endsWith('.letsencrypt.org') === true;

@@ -7,7 +7,7 @@ import { parseHtpasswd } from '../../http/index.ts';
 import type { Config, SecretConfig } from '../config.ts';
 import { filtersOf } from '../filters/relations.ts';
 import { ERRORS_MAX_COUNT } from '../limits.ts';
-import { uncoveredHosts, unlistedCertificates } from './certificates.ts';
+import { serverOnlyCertificates, uncoveredHosts, unlistedCertificates } from './certificates.ts';
 import { forgeableAddresses, unmetConditions } from './conditions.ts';
 import { listenerMistakes } from './listeners.ts';
 import { poolMistakes, usesOfPools } from './pools.ts';
@@ -20,7 +20,7 @@ interface MistakeOptions {
   /** Returns the plain text of a secret, or null if it is not available. */
   readonly readSecret: (secret: SecretConfig) => string | null;
   /** Selects the items to check. By default, all are checked. */
-  readonly includes?: (list: 'listeners' | 'pools' | 'secrets', name: string) => boolean;
+  readonly includes?: (list: 'listeners' | 'pools' | 'certificates' | 'secrets', name: string) => boolean;
 }
 
 /** `config` must be valid. */
@@ -41,6 +41,7 @@ function* mistakes(config: Config, options: MistakeOptions): Generator<ErrorDeta
   yield* redirectLoops(config.listeners, (name) => includes('listeners', name));
   // A certificate that is written on its own must exist before a listener can list it.
   if (options.includes === undefined) yield* unlistedCertificates(config);
+  yield* serverOnlyCertificates(config, (pool, name) => includes('pools', pool) || includes('certificates', name));
   const uses = usesOfPools(config.listeners);
   for (const [at, pool] of config.pools.entries()) {
     if (!includes('pools', pool.name)) continue;

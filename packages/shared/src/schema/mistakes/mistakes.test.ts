@@ -159,3 +159,13 @@ it('does not ask to present a CA with a key that only a filter uses', () => {
   );
   expect(messagesOf(yaml)).toEqual([]);
 });
+
+it.each([
+  ['', 1],
+  [', directory: "https://acme-staging-v02.api.letsencrypt.org/directory"', 1],
+  [', directory: "https://ca.test/directory"', 0],
+])("warns about an ACME client certificate only if it is from Let's Encrypt: %j", (directory, count) => {
+  const certificates = `certificates: [{ name: c, acme: { domains: [a.test]${directory} } }]`;
+  for (const use of ['upstream: { tls: { clientCertificate: c } }', 'health: { tlsOptions: { clientCertificate: c } }'])
+    expect(messagesOf(pool(use) + certificates).filter((text) => text.includes('clientAuth'))).toHaveLength(count);
+});

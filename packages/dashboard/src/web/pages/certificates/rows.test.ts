@@ -71,3 +71,11 @@ it.each([
   const names = ['*.example.com', 'xn--bcher-kva.test', '2001:db8::1'];
   expect(searchFor(text).matches(certificate({ names, acme: acme('valid') }))).toBe(expected);
 });
+
+it.each([
+  [1, 'Valid'],
+  [-1, 'Expires soon'],
+])('labels a short-lived certificate whose warning begins in %d days as "%s"', (days, label) => {
+  const warnFrom = new Date(inDays(days)).toISOString();
+  expect(rowsOf([certificate({ chain: { ...chain(3), warnFrom } })], NOW_MS)[0]?.state.label).toBe(label);
+});

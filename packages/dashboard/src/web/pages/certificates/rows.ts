@@ -5,7 +5,7 @@ import { compareNames, count } from '../../ui/format.ts';
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
 const DAY_MS = 24 * HOUR_MS;
-/** The same period as in the warnings of the nodes. */
+/** The period of the warnings about a node's own certificates, and about all certificates on an older node. */
 const WARN_MS = 14 * DAY_MS;
 /** A certificate that was issued a moment ago must not look invalid if the browser's clock is behind. */
 const SKEW_MS = 5 * MINUTE_MS;
@@ -40,8 +40,9 @@ function labelOf({ chain, acme }: CertificateStatus, nowMs: number): State['labe
   if (leftMs < 0) return 'Expired';
   if (Date.parse(chain.validFrom) > nowMs + SKEW_MS) return 'Not yet valid';
   if (acme?.status === 'failing') return 'Renewal failing';
-  // An ACME certificate may be short-lived by design.
-  if (leftMs < WARN_MS && acme?.status !== 'valid') return 'Expires soon';
+  const isEnding = chain.warnFrom === undefined ? leftMs < WARN_MS : nowMs >= Date.parse(chain.warnFrom);
+  // An ACME certificate is renewed when its CA suggests it, which can be later.
+  if (isEnding && acme?.status !== 'valid') return 'Expires soon';
   return chain.missingIssuer === undefined ? 'Valid' : 'Incomplete chain';
 }
 
