@@ -2,7 +2,7 @@
  * Tests `flotilla certs`: issuing node certificates, and uploading listener certificates made by openssl, with and
  * without their intermediate. `openssl s_client` verifies the result of each upload.
  */
-import { execFile, execFileSync } from 'node:child_process';
+import { execFile, execFileSync, spawnSync } from 'node:child_process';
 import { X509Certificate } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -147,25 +147,23 @@ it('warns about a client certificate that OpenSSL refuses for that purpose, also
   onTestFinished(async () => {
     for (const path of ['pools/mutual', 'certificates/client']) await call('DELETE', `/v1/${path}`);
   });
-  const upload = async (extensions: string) => {
-    issue('client', 'root', 90, `subjectAltName=DNS:client.example\n${extensions}`);
-    const { code, stderr } = await certs('put', 'client', file('client.crt'), file('client.key'));
-    expect(code, stderr).toBe(0);
-    const verify = run('openssl', ['verify', '-purpose', 'sslclient', '-CAfile', file('root.crt'), file('client.crt')]);
-    const isRefused = await verify.then(
-      () => false,
-      () => true,
-    );
-    return [isRefused, stderr.includes('not issued for client authentication')];
+  const warns = async (path: string, body: object): Promise<boolean> => {
+    const { warnings } = (await call('PUT', `/v1/${path}?dryRun=true`, { body })).body;
+    return JSON.stringify(warnings).includes('not issued for client authentication');
   };
-  expect(await upload('extendedKeyUsage=serverAuth')).toEqual([true, false]);
-  const { body } = await call('PUT', '/v1/pools/mutual', {
-    body: { upstream: { tls: { clientCertificate: 'client' } } },
-  });
-  expect(JSON.stringify(body.warnings)).toContain('not issued for client authentication');
-  expect(await upload('extendedKeyUsage=serverAuth,clientAuth')).toEqual([false, false]);
-  expect(await upload('')).toEqual([false, false]);
-  expect(await upload('extendedKeyUsage=serverAuth')).toEqual([true, true]);
+  const issueClient = (usage: string): object => {
+    issue('client', 'root', 90, `subjectAltName=DNS:client.example\n${usage && `extendedKeyUsage=${usage}`}`);
+    return { certPem: readFileSync(file('client.crt'), 'utf8'), keyPem: readFileSync(file('client.key'), 'utf8') };
+  };
+  const pool = { upstream: { tls: { clientCertificate: 'client' } } };
+  await call('PUT', '/v1/certificates/client', { body: issueClient('serverAuth') });
+  expect(await warns('pools/mutual', pool)).toBe(true);
+  await call('PUT', '/v1/pools/mutual', { body: pool });
+  for (const usage of ['serverAuth,clientAuth', '', 'serverAuth']) {
+    const hasWarning = await warns('certificates/client', issueClient(usage));
+    const verify = ['verify', '-purpose', 'sslclient', '-CAfile', file('root.crt'), file('client.crt')];
+    expect(hasWarning, usage).toBe(spawnSync('openssl', verify).status !== 0);
+  }
 });
 
 it('accepts certificates of a private root that is known to the cluster', async () => {

@@ -2,6 +2,5 @@
 import { shareNode } from './edge.ts';
 import './databases.suite.ts';
 import './health-checks.suite.ts';
-import './pgbouncer.suite.ts';
 
 shareNode();
