@@ -281,9 +281,9 @@ it.skipIf(!has('fail2ban-server'))('protects all nodes with the fail2ban recipe 
     writeFileSync(`${directory}/${name}`, content.replace('/var/log/flotilla/access', `${scratch.directory}/n1`));
   writeFileSync(`${directory}/fail2ban.local`, '[Definition]\nlogtarget = STDOUT\ndbfile = None\n');
   const script = (name: string, lines: string) => chmodSync(scratch.file(name, `#!/bin/sh\n${lines} "$@"\n`), 0o755);
-  // The first block fails, as it would without a quorum.
-  const failOnce = `! mkdir '${directory}/failed' 2>/dev/null || exit 1`;
-  script('flotilla', `${failOnce}\nexec '${process.execPath}' '${REPOSITORY}packages/cli/src/main.ts'`);
+  // While this file exists, blocks fail as they would without a quorum.
+  const outage = scratch.file('outage', '');
+  script('flotilla', `[ ! -e '${outage}' ] || exit 1\nexec '${process.execPath}' '${REPOSITORY}packages/cli/src/main.ts'`);
   script('fail2ban-client', `exec /usr/bin/fail2ban-client -c '${directory}' -s '${directory}/socket'`);
   const env = [`PATH=${scratch.directory}:/usr/bin:/bin`, `FLOTILLA_DIR=${n1.directory}`];
   const files = ['-c', directory, '-s', `${directory}/socket`, '-p', `${directory}/pid`];
@@ -295,6 +295,7 @@ it.skipIf(!has('fail2ban-server'))('protects all nodes with the fail2ban recipe 
   for (let count = 0; count < 4; count++) expect(await get(other, login)).toBe(401);
   for (let count = 0; count < 5; count++) expect(await get(client, login)).toBe(401);
   await waitFor('the failed ban', () => server.output.includes('Failed to execute ban'));
+  rmSync(outage);
   for (const path of ['/login', '/login?a', '/Login', '/%6cogin', '//login'])
     expect(await get(client, { ...login, path })).toBe(401);
   await waitFor('the ban', async () => String(await onAllNodes(client, { port: secure })) === String(RESET));
