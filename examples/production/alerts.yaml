@@ -346,7 +346,7 @@ groups:
           description: Removed tokens may still work, and a restart may fail. `flotilla doctor` shows the reason.
 
       - alert: FlotillaCertificateEnds
-        # Nodes before 0.8.0 have only the second metric.
+        # Older nodes have only the second metric.
         expr: >-
           min by (job, use, name) (flotilla_certificate_warning_timestamp_seconds
           or flotilla_certificate_expiry_timestamp_seconds - 14 * 86400) < time()

@@ -283,7 +283,10 @@ it.skipIf(!has('fail2ban-server'))('protects all nodes with the fail2ban recipe 
   const script = (name: string, lines: string) => chmodSync(scratch.file(name, `#!/bin/sh\n${lines} "$@"\n`), 0o755);
   // While this file exists, blocks fail as they would without a quorum.
   const outage = scratch.file('outage', '');
-  script('flotilla', `[ ! -e '${outage}' ] || exit 1\nexec '${process.execPath}' '${REPOSITORY}packages/cli/src/main.ts'`);
+  script(
+    'flotilla',
+    `[ ! -e '${outage}' ] || exit 1\nexec '${process.execPath}' '${REPOSITORY}packages/cli/src/main.ts'`,
+  );
   script('fail2ban-client', `exec /usr/bin/fail2ban-client -c '${directory}' -s '${directory}/socket'`);
   const env = [`PATH=${scratch.directory}:/usr/bin:/bin`, `FLOTILLA_DIR=${n1.directory}`];
   const files = ['-c', directory, '-s', `${directory}/socket`, '-p', `${directory}/pid`];

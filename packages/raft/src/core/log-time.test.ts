@@ -48,14 +48,16 @@ it.each([
   (maySlowDown, aheadMs) => {
     const [leader, follower] = [{ ...coldClock(0), logLeadMs: HOUR_MS }, coldClock(0)];
     let stampMs = HOUR_MS;
+    const faults: string[] = [];
     for (let nowMs = 1_000; nowMs <= 11 * HOUR_MS; nowMs += 1_000) {
       leader.nowMs = follower.nowMs = nowMs;
       const stepMs = nextStamp(leader, { stampMs }, agreeing(0, maySlowDown)) - stampMs;
-      if (stepMs < (nowMs < 600_000 ? 999 : 899) || stepMs > 1_000) expect.fail(`a step of ${stepMs} ms at ${nowMs}`);
+      if (stepMs < (nowMs < 600_000 ? 999 : 899) || stepMs > 1_000) faults.push(`a step of ${stepMs} ms at ${nowMs}`);
       stampMs += stepMs;
       noteStamp(follower, { stampMs });
-      if (follower.logLeadMs !== stampMs - nowMs) expect.fail(`a new leader would jump at ${nowMs}`);
+      if (follower.logLeadMs !== stampMs - nowMs) faults.push(`a new leader would jump at ${nowMs}`);
     }
+    expect(faults.slice(0, 3)).toEqual([]);
     expect(Math.abs(stampMs - 11 * HOUR_MS - aheadMs)).toBeLessThan(30_000);
   },
 );

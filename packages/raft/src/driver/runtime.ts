@@ -29,6 +29,7 @@ import { Reads } from './reads.ts';
 import { Snapshots } from './snapshots.ts';
 import { silentLogger, systemClock, systemRandom } from './system.ts';
 import { stallLogLevel, Ticker } from './ticker.ts';
+import { withClock } from './with-clock.ts';
 
 type Emit = <K extends keyof RaftNodeEvents>(name: K, value: RaftNodeEvents[K]) => void;
 
@@ -305,9 +306,7 @@ export class Runtime {
   /** Sends a message. Forwarded proposals that were definitely not sent are scheduled for a retry. */
   #send(effect: Extract<Effect, { type: 'send' }>): void {
     const { to, message, lane } = effect;
-    const hasClock = message.type === 'vote-response' || message.type === 'heartbeat-response';
-    const stamped = hasClock ? { ...message, wallMs: Math.max(0, Math.floor(this.clock.wallMs())) } : message;
-    const wasSent = this.#options.transport.send(to, stamped, lane);
+    const wasSent = this.#options.transport.send(to, withClock(message, this.clock), lane);
     if (message.type === 'forward') {
       const seqs = message.proposals.map(({ seq }) => seq);
       this.proposals.forwarded(seqs, message.term, wasSent, this.clock.nowMs());
