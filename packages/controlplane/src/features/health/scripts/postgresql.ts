@@ -5,7 +5,7 @@
  * With `role`, the check logs in and queries the role. The parameter `in_hot_standby` of the login is not reliable:
  * PgBouncer repeats the value of its first connection, even after the server has stopped or changed its role.
  */
-import { NO_SERVER } from '../attempt.ts';
+import { NO_SERVER, SERVER_FULL } from '../attempt.ts';
 import { bufferOf, quote, quoteMessage, utf8 } from '../bytes.ts';
 import {
   type Conversation,
@@ -83,7 +83,8 @@ function* readMessage(peer: Conversation): Reading<{ readonly type: string; read
 
 function* checkRole(peer: Conversation, wanted: string): Reading<Outcome> {
   // A pooler delays the query both if its server is gone and if all its connections to that server are in use.
-  peer.attempt.decided = noServer('logged in, but the query for the role got no result');
+  // So this counts as a full server, which keeps its last role until another one is promoted.
+  peer.attempt.decided = { ...down('logged in, but the query for the role got no result'), code: SERVER_FULL };
   peer.send(`Q${withLength(`${ROLE_QUERY}\0`)}`);
   const outcome = yield* readRole(peer, wanted);
   peer.attempt.decided = null;
