@@ -106,6 +106,7 @@ describe.skipIf(!isPossible)('a handover', () => {
     next.want(...addresses.map((address) => ({ ...address, task: 'yield' as const, formerLink: first.mac() })));
     await waitFor('the releases', () => next.released.size === addresses.length);
     next.want(...addresses.map((address) => ({ ...address, task: 'yield' as const, token: 0 })));
+    await poll('the forwarding to end', () => !second.sh('nft list ruleset').includes('dup to'));
     const responses = client(ASK_OLD);
     await poll('unacknowledged data', () => /^0 +[1-9]/m.test(neighbor.sh('ss -Htn state established')));
     await previous.hold(...addresses.map((it) => ({ ...it, token: it.token + 1_000, formerLink: second.mac() })));

@@ -50,9 +50,9 @@ export class FairShare {
 
   charge(classCell: number, workMs: number): void {
     const pool = this.#pool;
-    // A heavy client must not make the other flows of its requests look heavy too.
-    const others = pool.hasBacklog && this.isClientHeavy ? [] : [this.#hostCell, this.#newClientsCell, classCell];
     const charge = pool.charge(workMs);
+    // A heavy client must not make the other flows of its requests look heavy too.
+    const others = !charge.isNormal && this.isClientHeavy ? [] : [this.#hostCell, this.#newClientsCell, classCell];
     for (const cell of [flowCell(this.#clientHash), ...others]) if (cell >= 0) addUsage(pool.table, cell, charge);
   }
 
