@@ -75,6 +75,8 @@ test('serves a client during the flood of another, and releases the queue if the
   };
   for (let count = 0; count < FLOOD_COUNT; count++) void flood();
   await waitFor('the backlog', () => state.backlog.length > FLOOD_COUNT / 4, { everyMs: 5 });
+  // A flood is limited once it has delayed somebody else.
+  expect((await get('10.0.0.1')).status).toBe(200);
   await waitFor('the flood to wait in the proxy', () => state.backlog.length < FLOOD_COUNT / 6, { timeoutMs: 15_000 });
   const doneBefore = state.doneCount;
   expect((await get('10.0.0.1')).status).toBe(200);
