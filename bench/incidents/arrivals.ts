@@ -11,7 +11,7 @@ const SECTIONS = ['reports', 'items', 'items', 'items', 'items', 'items', 'items
 const REPORT_FACTOR = 50;
 /** Long polls end before the response timeout of any contestant. */
 const LONG_POLL_MAX_MS = 25_000;
-/** The spread crawler offers `load` times the capacity, in pages of `workFactor` mean service times. */
+/** The crawler with many addresses requests `load` times what the backends can serve. Each page takes `workFactor` times the mean. */
 export const SPREAD_CRAWLER = {
   addressesCount: 3_000,
   sections: ['history', 'compare', 'search'],

@@ -14,7 +14,7 @@ export function clientPort({ portOffset = 0, publishedPorts = [] }: NodePorts, p
   return publishedPorts.find(({ target }) => target === port + portOffset)?.published ?? null;
 }
 
-/** Prefers port 80, and then a listener that clients can reach. A site that is only on port 80 stays there. */
+/** If Docker does not publish port 80, gives an app without `httpPort` its current HTTP port, or that of a published listener. */
 export function defaultHttpPort(node: NodePorts, { listeners }: Document, host: string): number {
   if (clientPort(node, DEFAULT_PORTS.http) !== null) return DEFAULT_PORTS.http;
   const reachable = listeners.filter(({ protocol, port }) => protocol === 'http' && clientPort(node, port) !== null);

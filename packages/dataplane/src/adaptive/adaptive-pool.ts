@@ -111,7 +111,7 @@ export class AdaptivePool implements AvoidanceHost {
     return this.table[this.cell + POOL.latencyMs] as number;
   }
 
-  /** Takes a request of no flood that has waited this long for a worker. After a long wait, the next evidence also takes a while. */
+  /** Records that an ordinary request has waited for a worker. A long wait is remembered longer, because responses are then rare. */
   noteShortage(waitedMs: number): void {
     const { table, cell, hasBacklog } = this;
     const untilMs = this.nowMs + MEMORY_MS + waitedMs;

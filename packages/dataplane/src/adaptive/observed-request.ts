@@ -21,7 +21,7 @@ export interface RequestFacts {
   readonly completedMs: number;
   /** True for an upgrade or an event stream, whose response may begin at any time. */
   readonly isStream: boolean;
-  /** When the client sent FIN, or Infinity. */
+  /** When the client closed its side of the connection, or Infinity if it has not. */
   readonly clientEndedMs: number;
 }
 

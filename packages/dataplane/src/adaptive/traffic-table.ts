@@ -32,7 +32,7 @@ export const CLASS = {
   sampledMs: 5,
   usualMs: 6,
   recentMs: 7,
-  /** When its newest request that has had a timely response was sent. */
+  /** The send time of the latest request of this class that got its response in time. */
   timelySentMs: 8,
   /** Until this time, it hangs. It then gets one request after each pause. */
   hangsUntilMs: 9,

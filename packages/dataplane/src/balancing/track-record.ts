@@ -45,7 +45,7 @@ export class TrackRecord {
     this.#source = UNSHARED;
   }
 
-  /** The values at the offsets of `CONDITION`. They may move, so they must not be kept. */
+  /** The backend's statistics, indexed by `CONDITION`. Do not keep the array: a restart of the control thread replaces it. */
   get values(): Float64Array {
     const values = this.#values;
     const isCurrent = this.#source.table === this.#table && values !== null && values[CONDITION.owner] === this.#owner;

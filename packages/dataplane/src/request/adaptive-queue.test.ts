@@ -80,7 +80,7 @@ test.each<[string, Call]>([
   expect([(await site.open(call)).arrival.path, site.waitingCount]).toEqual([call.path, 1]);
 });
 
-test('holds no request while the backend serves in time, however many are open and whoever sends them', async () => {
+test('holds no request while the backend responds in time, even if one client has many open requests', async () => {
   const site = await AdaptiveSite.start({ count: 1 });
   site.serve = (arrival) => site.render(arrival);
   await site.callMany(60, (index) => ({ client: `10.0.0.${index}` }));

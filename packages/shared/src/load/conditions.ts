@@ -45,7 +45,7 @@ export const CONDITION = {
   respondedMs: 17,
   /** The most requests that may be pending. */
   limit: 18,
-  /** Until this time, the limit is reported, because it has made a request wait. */
+  /** Until this time, the backend is reported as overloaded, because its limit has recently made a request wait. */
   overloadedUntilMs: 19,
 
   // Histories of the last attempts.

@@ -15,7 +15,7 @@ export function currentListeners({ routes }: Batch, app: App, previous: AppRow |
   return hosts.flatMap((host) => routes.get(host) ?? []).map(({ listener }) => listener);
 }
 
-/** Prefers port 80, and then a listener that clients can reach. A site that is only on port 80 stays there. */
+/** If Docker does not publish port 80, gives an app without `httpPort` its current HTTP port, or that of a published listener. */
 export function withHttpPort({ state, options: { node } }: Batch, app: App, current: readonly ListenerRef[]): App {
   if (app.httpPort !== undefined || clientPort(node, DEFAULT_PORTS.http) !== null) return app;
   const shared = Array.from(state.listeners.entries(), ([, row]) => row).filter(

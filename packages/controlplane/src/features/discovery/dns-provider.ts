@@ -25,7 +25,7 @@ interface TrackedPool {
   discover: DiscoverConfig;
   dueMs: number;
   isBusy: boolean;
-  /** Describes which backends fail the checks of how many nodes, now and when the last lookup began. */
+  /** The failing health checks as text, now and at the start of the last lookup. A difference causes another lookup. */
   health: string;
   lookedUpHealth: string;
   /** When the current series of failed or partial lookups began, or null if the last lookup succeeded in full. */
