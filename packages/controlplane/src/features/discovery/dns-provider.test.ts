@@ -5,17 +5,22 @@ import { sampleDocument, TestLog } from '../../state-machine/testing/log.ts';
 import { DnsProvider } from './dns-provider.ts';
 import { LOOKUP_OVERDUE_MS } from './limits.ts';
 
-it('polls a missing address at refreshMinMs despite a long TTL, and reports an overdue lookup', async () => {
+/** Starts a name server, and a provider whose pool has already discovered one backend. */
+async function setUp(options: object = {}) {
   const server = await NameServer.start();
   onTestFinished(() => server.close());
-  server.set('pods.test', { a: ['198.18.0.1'], ttlS: 3_600 });
   const log = new TestLog();
   log.join('n1');
-  const discover = { name: 'pods.test', port: 80, servers: [server.address], refreshMaxMs: 3_600_000 };
+  const discover = { name: 'pods.test', port: 80, servers: [server.address], ...options };
   log.run({ type: 'config.replace', document: sampleDocument(0, { discover }) });
   const items = [{ address: '198.18.0.2:80', priority: 0, weight: 0 }];
   log.run({ type: 'discovery.put', pool: 'api', source: 'address pods.test 80 auto', items, fault: '' });
-  const provider = new DnsProvider(log);
+  return { server, log, items, provider: new DnsProvider(log) };
+}
+
+it('polls a missing address at refreshMinMs despite a long TTL, and reports an overdue lookup', async () => {
+  const { server, items, provider } = await setUp({ refreshMaxMs: 3_600_000 });
+  server.set('pods.test', { a: ['198.18.0.1'], ttlS: 3_600 });
   const results: object[] = [];
   for await (const update of provider.watch(new AbortController().signal)) {
     if (update.type !== 'changed') continue;
@@ -32,16 +37,8 @@ it.each([
   ['another address', ['198.18.0.3'], [{ address: '198.18.0.3:80' }]],
   ['no address', [], []],
 ])('looks a name up when a backend fails, and drops that if the name has %s', async (_name, addresses, remaining) => {
-  const server = await NameServer.start();
-  onTestFinished(() => server.close());
+  const { server, log, items, provider } = await setUp();
   server.set('pods.test', { a: ['198.18.0.2'], ttlS: 600 });
-  const log = new TestLog();
-  log.join('n1');
-  const discover = { name: 'pods.test', port: 80, servers: [server.address] };
-  log.run({ type: 'config.replace', document: sampleDocument(0, { discover }) });
-  const items = [{ address: '198.18.0.2:80', priority: 0, weight: 0 }];
-  log.run({ type: 'discovery.put', pool: 'api', source: 'address pods.test 80 auto', items, fault: '' });
-  const provider = new DnsProvider(log);
   const results: object[] = [];
   for await (const update of provider.watch(new AbortController().signal)) {
     if (update.type !== 'changed') continue;
