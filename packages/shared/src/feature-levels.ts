@@ -248,6 +248,7 @@ export const FEATURE_LEVELS = [
       labelCheckHosts: "The health check from a container's labels names the host of its site.",
       recoveryLag: 'Observations have `isRecovering`, and a node that is late to see a recovery has not lost the pool.',
       holderChains: 'The lease of an address lists all previous holders that still have connections.',
+      discoveryFailures: 'Nodes tell the leader about each failed connection to a backend from DNS.',
     },
     shims: [],
     fallbacks: [],

@@ -1,9 +1,11 @@
 /** Tests DNS service discovery under traffic, with node failures and an operator's drain of a discovered backend. */
+import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { NameServer, rounds, waitFor } from '@flotilla/shared/testing';
+import { freePorts, NameServer, rounds, waitFor } from '@flotilla/shared/testing';
 import { hasBrowser, openBrowser } from '../../harness/browser.ts';
 import { type Cluster, type ClusterNode, targetsOf } from '../../harness/cluster.ts';
 import { flotilla } from '../../harness/process.ts';
@@ -133,4 +135,27 @@ it.runIf(hasBrowser)('shows discovered backends in the dashboard and changes the
   } finally {
     await browser.close();
   }
+});
+
+it('drops the only address of a name when a request to it is refused on a follower, between two lookups', async () => {
+  const [port = 0] = await freePorts(1);
+  const instance = createServer((_request, response) => response.end('shop'));
+  onTestFinished(() => void instance.close().closeAllConnections());
+  await once(instance.listen(port, '127.0.0.1'), 'listening');
+  server.set('shop.test', { a: ['127.0.0.1'], ttlS: 600 });
+  const discover = { name: 'shop.test', port, servers: [server.address], refreshMinMs: 600_000, refreshMaxMs: 600_000 };
+  await cluster.request('PUT', '/v1/config', {
+    listeners: [{ name: 'web', port: 8080, protocol: 'http', routes: [{ pool: 'shop' }] }],
+    pools: [{ name: 'shop', health: { protocol: 'none' }, discover }],
+  });
+  const leader = await cluster.leader();
+  const follower = cluster.nodes.find((node) => node !== leader) as ClusterNode;
+  const visit = async (): Promise<string> => (await fetch(`http://127.0.0.1:${follower.webPort}/`)).text();
+  await waitFor('the instance to serve', async () => (await visit()) === 'shop');
+  server.set('shop.test', { a: [] });
+  instance.close().closeAllConnections();
+  await waitFor('the address to be dropped', async () => {
+    await visit();
+    return (await verdicts(follower)).length === 0;
+  });
 });

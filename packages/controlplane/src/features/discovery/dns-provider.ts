@@ -5,15 +5,21 @@
 import { EventEmitter, on } from 'node:events';
 import type { DiscoverConfig } from '@flotilla/shared/schema';
 import type { ClusterHost } from '../../host/cluster-host.ts';
-import { type PoolRow, TEXT_MAX_CHARS } from '../../state-machine/index.ts';
+import { backendKey, type BackendKey, type PoolRow, TEXT_MAX_CHARS } from '../../state-machine/index.ts';
 import { readDiscover } from '../configuration/state/index.ts';
 import type { Provider, Update } from '../providers/index.ts';
 import { type DnsResult, presentItems } from './dns-store.ts';
 import { KnownBackends } from './known-backends.ts';
-import { LOOKUP_OVERDUE_MS, LOOKUPS_CONCURRENT_MAX, NAME_ERROR_AFTER_MS, RECHECK_MS } from './limits.ts';
+import {
+  FAILURE_LOOKUP_PAUSE_MS,
+  LOOKUP_OVERDUE_MS,
+  LOOKUPS_CONCURRENT_MAX,
+  NAME_ERROR_AFTER_MS,
+  RECHECK_MS,
+} from './limits.ts';
 import { type Answer, lookUp, NoAddressesError } from './lookup.ts';
 import { failingAddresses, isReusable } from './reuse.ts';
-import { discoverySource } from './state/discovery.ts';
+import { discoverySource, hasDiscovered } from './state/discovery.ts';
 
 /** The lookup state of one pool. It is discarded when the term or the pool's DNS query changes. */
 interface TrackedPool {
@@ -28,6 +34,9 @@ interface TrackedPool {
   /** The failing health checks as text, now and at the start of the last lookup. A difference causes another lookup. */
   health: string;
   lookedUpHealth: string;
+  /** The addresses that have failed since the last lookup began, and when such failures have last caused a lookup. */
+  readonly failed: Set<string>;
+  hurriedMs: number;
   /** When the current series of failed or partial lookups began, or null if the last lookup succeeded in full. */
   failingSinceMs: number | null;
 }
@@ -76,12 +85,27 @@ export class DnsProvider implements Provider<DnsResult> {
     }
     this.#revision = state.meta.revision;
     this.#readHealth(nowMs);
-    for (const tracked of this.#tracked.values())
+    for (const tracked of this.#tracked.values()) {
+      if (tracked.failed.size > 0 && !tracked.isBusy && nowMs - tracked.hurriedMs >= FAILURE_LOOKUP_PAUSE_MS) {
+        tracked.hurriedMs = nowMs;
+        tracked.dueMs = Math.min(tracked.dueMs, nowMs);
+      }
       if (nowMs - tracked.dueMs > LOOKUP_OVERDUE_MS) this.#reportOverdue(tracked);
+    }
     this.#queue = [...this.#tracked.values()]
       .filter(({ isBusy, dueMs }) => !isBusy && dueMs <= nowMs)
       .toSorted((a, b) => a.dueMs - b.dueMs);
     this.#startNext();
+  }
+
+  /** Takes a single failed connection or check of any node. */
+  noteFailure({ pool, id }: BackendKey): void {
+    const tracked = this.#tracked.get(pool);
+    const address = this.#host.state.backends.get(backendKey(pool, id))?.config.address;
+    if (tracked === undefined || address === undefined) return;
+    const isFirst = tracked.failed.size === 0;
+    tracked.failed.add(address);
+    if (isFirst) this.poll();
   }
 
   /** A backend that fails or returns may have lost its address, so each change of a node's check makes a lookup due. */
@@ -90,7 +114,7 @@ export class DnsProvider implements Provider<DnsResult> {
     this.#healthReadMs = nowMs;
     for (const tracked of this.#tracked.values()) {
       const failing = failingAddresses(this.#host.state, tracked.pool);
-      for (const address of failing.keys()) tracked.known.noteFailed(address);
+      for (const address of failing.keys()) tracked.known.noteFailed(address, 'down');
       tracked.health = [...failing].join();
       if (tracked.health !== tracked.lookedUpHealth) tracked.dueMs = Math.min(tracked.dueMs, nowMs);
     }
@@ -112,7 +136,7 @@ export class DnsProvider implements Provider<DnsResult> {
     }
     const known = new KnownBackends(presentItems(this.#host.state, name, source));
     const fresh = { pool: name, source, known, row, discover, dueMs: nowMs, isBusy: false, failingSinceMs: null };
-    this.#tracked.set(name, { ...fresh, health: '', lookedUpHealth: '' });
+    this.#tracked.set(name, { ...fresh, health: '', lookedUpHealth: '', failed: new Set(), hurriedMs: -Infinity });
   }
 
   #forget(pool: string): void {
@@ -138,6 +162,8 @@ export class DnsProvider implements Provider<DnsResult> {
   async #refresh(tracked: TrackedPool): Promise<void> {
     const { pool, discover, row } = tracked;
     tracked.lookedUpHealth = tracked.health;
+    for (const address of tracked.failed) tracked.known.noteFailed(address, 'once');
+    tracked.failed.clear();
     const answer = await lookUp(discover).catch((error: unknown) => error as Error);
     // Discard the result if the term or the pool has changed. The pool is then looked up again.
     if (this.#tracked.get(pool) !== tracked || tracked.row !== row) return;
@@ -162,15 +188,20 @@ export class DnsProvider implements Provider<DnsResult> {
     const { items, ignoredCount } = tracked.known.applyAnswer(answer, performance.now(), tracked.discover);
     const errors: string[] = [];
     if (answer.problem === '') tracked.failingSinceMs = null;
-    else if (this.#noteFailure(tracked)) errors.push(`${name} resolves only in part: ${answer.problem}`);
+    else if (this.#noteLookupFailure(tracked)) errors.push(`${name} resolves only in part: ${answer.problem}`);
     if (ignoredCount > 0)
       errors.push(`${name} has ${ignoredCount} more addresses than maxBackends allows, which is ${maxBackends}`);
     this.#report(tracked, items, errors.join('; '));
   }
 
   #reportFailure(tracked: TrackedPool, error: Error): void {
-    const items = error instanceof NoAddressesError ? tracked.known.dropFailed() : null;
-    if (this.#noteFailure(tracked) || items !== null)
+    const { pool, source, known } = tracked;
+    const { state } = this.#host;
+    if (error instanceof NoAddressesError) known.dropFailed();
+    // The backends of a previous name stay until the new one resolves.
+    const isChanged = state.discoveries.get(pool)?.source === source && !hasDiscovered(state, pool, known.items);
+    const items = isChanged ? known.items : null;
+    if (this.#noteLookupFailure(tracked) || isChanged)
       this.#report(tracked, items, `${tracked.discover.name} has no answer: ${error.message}`);
   }
 
@@ -185,7 +216,7 @@ export class DnsProvider implements Provider<DnsResult> {
    * Returns whether to report a failure. If the pool is up to date, the failure must persist first, so that one lost
    * datagram causes no log entry.
    */
-  #noteFailure(tracked: TrackedPool): boolean {
+  #noteLookupFailure(tracked: TrackedPool): boolean {
     const nowMs = performance.now();
     tracked.failingSinceMs ??= nowMs;
     const stored = this.#host.state.discoveries.get(tracked.pool);

@@ -6,27 +6,36 @@ import type { Feature } from '../../node/feature.ts';
 import { ProviderRunner } from '../providers/index.ts';
 import { DnsProvider } from './dns-provider.ts';
 import { DnsStore } from './dns-store.ts';
+import { FailureReports } from './failure-reports.ts';
 import { discoveryFamilies } from './metrics.ts';
 import { discoveryRoutes } from './routes.ts';
 import { discoveryFindings } from './views.ts';
 
-export const discovery: Feature = ({ api, gate, log }) => ({
+export const discovery: Feature = ({ api, gate, log, peerLinks, publisher }) => ({
   routes: (app) => discoveryRoutes(app, api),
   metrics: (member) => discoveryFamilies(member?.host),
   clusterFindings: () => (gate.member === null ? [] : discoveryFindings(gate.member.host)),
-  attach({ host }) {
+  attach(member) {
+    const { host } = member;
     const provider = new DnsProvider(host);
     const store = new DnsStore(host, log);
     const load = () => Promise.resolve(provider);
     const runner = new ProviderRunner({ name: 'dns', scope: 'leader', load, store, host, log });
+    const reports = new FailureReports(host, peerLinks, (backend) => provider.noteFailure(backend));
+    publisher.subscribe({ onFailure: (line) => reports.noteAttempt(line) });
+    member.service('failedChecks').on('failure', (pool, id) => reports.report({ pool, id }));
     const run = (): void => {
       runner.start();
       provider.poll();
     };
     return {
+      onNodeRound: () => reports.connect(),
       leaderTasks: [{ phase: 'providers', run }],
       watchEvents: ({ notices: { discovered = [] } }) => discovered.map((data) => ({ type: 'discovery', data })),
-      close: () => runner.stop(),
+      close() {
+        reports.close();
+        runner.stop();
+      },
     };
   },
 });

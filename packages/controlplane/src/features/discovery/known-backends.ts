@@ -9,6 +9,12 @@ import type { Answer, AnswerItem, Unresolved } from './lookup.ts';
 import { isReusable } from './reuse.ts';
 import type { DiscoveredItem } from './state/commands.ts';
 
+/** The last priority of SRV records, which makes a backend a backup. */
+const UNCONFIRMED_PRIORITY = 65_535;
+
+/** Whether a single connection has failed, or a node's checks have found the backend down. */
+type Failure = 'once' | 'down';
+
 interface Known {
   item: DiscoveredItem;
   /** The host names that last had this address, or null if only a previous leader has seen it. */
@@ -31,8 +37,8 @@ export class KnownBackends {
   /** The latest removals, oldest first. A cache can repeat one subset for longer than the removal delay. */
   readonly #removed = new Map<string, Known>();
 
-  /** The addresses that have failed a check since an answer last confirmed them. */
-  readonly #failed = new Set<string>();
+  /** The addresses that have failed since an answer last confirmed them. */
+  readonly #failed = new Map<string, Failure>();
 
   /** `present` lists the backends that are already in the replicated state. */
   constructor(present: readonly DiscoveredItem[]) {
@@ -56,16 +62,14 @@ export class KnownBackends {
     );
   }
 
-  noteFailed(address: string): void {
-    if (this.#known.has(address)) this.#failed.add(address);
+  noteFailed(address: string, failure: Failure): void {
+    if (this.#known.has(address) && this.#failed.get(address) !== 'down') this.#failed.set(address, failure);
   }
 
-  /** Takes an answer that the name has no addresses. Returns the remaining backends, or null if all remain. */
-  dropFailed(): DiscoveredItem[] | null {
-    const count = this.#known.size;
-    for (const address of this.#failed) this.#known.delete(address);
+  /** Takes an answer that the name has no addresses. A registry that has lost its data gives it too, so the others stay. */
+  dropFailed(): void {
+    for (const address of this.#failed.keys()) this.#known.delete(address);
     this.#failed.clear();
-    return this.#known.size === count ? null : [...this.#known.values()].map(({ item }) => item);
   }
 
   /** Applies an answer. Returns the resulting backends and the number of addresses ignored because of `maxBackends`. */
@@ -89,19 +93,30 @@ export class KnownBackends {
         hasNewAbsence ||= !isMissing(known);
         if (this.#isGone(known, nowMs, removeAfterMs)) {
           this.#known.delete(address);
-          this.#removed.set(address, known);
+          // A server that has stopped explains the absence, so its return is no sign of subsets.
+          if (!this.#failed.has(address)) this.#removed.set(address, known);
         }
       } else if (known.targets !== null) known.item = { address, priority: record.priority, weight: record.weight };
     }
     for (const [address, known] of answered) this.#known.set(address, known);
-    for (const address of this.#failed)
-      if (answered.has(address) || !this.#known.has(address)) this.#failed.delete(address);
     // In a subset, an address returns in place of another. A rolling restart can look the same, but ends with all of them.
     if (hasNewAbsence) for (const known of returned) this.#noteReturn(known, nowMs);
     else if (returned.length > 0 && !this.hasMissing) this.#absenceMs = 0;
     this.#limitTo(maxBackends);
+    for (const address of this.#failed.keys())
+      if (answered.has(address) || !this.#known.has(address)) this.#failed.delete(address);
     const ignored = [...answered.keys()].filter((address) => !this.#known.has(address));
-    return { items: [...this.#known.values()].map(({ item }) => item), ignoredCount: ignored.length };
+    return { items: this.items, ignoredCount: ignored.length };
+  }
+
+  /**
+   * An address that was down may have a new owner, so it is a backup until DNS confirms it. Removing it would end the
+   * site if its servers restart during an outage of DNS.
+   */
+  get items(): DiscoveredItem[] {
+    return [...this.#known.values()].map(({ item }) =>
+      this.#failed.get(item.address) === 'down' ? { ...item, priority: UNCONFIRMED_PRIORITY } : item,
+    );
   }
 
   /**

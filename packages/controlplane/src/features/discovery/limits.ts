@@ -15,6 +15,8 @@ export const LOOKUP_TARGETS_CONCURRENT = 16;
 export const MISSED_ANSWERS_MIN = 3;
 /** The pause between those answers if the address may have a new owner, and between two looks at the health checks. */
 export const RECHECK_MS = 250;
+/** Failed connections cause at most one lookup of a name in this time. */
+export const FAILURE_LOOKUP_PAUSE_MS = 1_000;
 /**
  * If addresses have returned after an absence, missing addresses are kept for this multiple of that absence, up to a
  * maximum.
