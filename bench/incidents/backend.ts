@@ -4,6 +4,8 @@ export const CHECK_PATH = '/ready';
 /** The paths of the mixed site. app.php repeats the last two. */
 export const ASSETS_PREFIX = '/assets/';
 export const POLLS_PREFIX = '/events/';
+/** A WebSocket waits for one message, as a long poll does. */
+export const SOCKETS_PREFIX = `${POLLS_PREFIX}socket/`;
 export const LINKS_PREFIX = '/confirm/';
 export const LOGIN_PATH = '/login';
 

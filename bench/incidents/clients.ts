@@ -2,11 +2,15 @@
 import { type ClientHttp2Session, connect as connectHttp2, constants } from 'node:http2';
 import { connect, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { CHECK_PATH } from './backend.ts';
+import { CHECK_PATH, SOCKETS_PREFIX } from './backend.ts';
 
 const READY_TIMEOUT_MS = 60_000;
 const READY_POLL_MS = 200;
 const POST_BODY = 'order';
+const UPGRADE_FIELDS =
+  'Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n';
+/** A WebSocket frame with the text `ok`. */
+const OK_FRAME = '\x81\x02ok';
 
 export interface Request {
   readonly method: 'GET' | 'POST';
@@ -17,7 +21,7 @@ export interface Request {
 }
 
 export interface Client {
-  /** Resolves with true if a complete response with status 200 arrives in time. */
+  /** Resolves with true if a complete response with status 200, or the message of a WebSocket, arrives in time. */
   send(request: Request): Promise<boolean>;
   /** Closes the idle connections. */
   close(): void;
@@ -46,7 +50,8 @@ export class Http1Client implements Client {
     this.#idle = this.#idle.filter((socket) => socket.readable);
     const socket = this.#idle.pop() ?? open(this.#address, this.#port).setEncoding('latin1').on('error', ignore);
     const cookie = this.#cookies?.size ? `Cookie: ${[...this.#cookies.values()].join('; ')}\r\n` : '';
-    const head = `${method} ${path} HTTP/1.1\r\nHost: 127.0.0.1:${this.#port}\r\nX-Work-Ms: ${workMs}\r\n${cookie}`;
+    const upgrade = path.startsWith(SOCKETS_PREFIX) ? UPGRADE_FIELDS : '';
+    const head = `${method} ${path} HTTP/1.1\r\nHost: 127.0.0.1:${this.#port}\r\nX-Work-Ms: ${workMs}\r\n${cookie}${upgrade}`;
     socket.write(method === 'POST' ? `${head}Content-Length: ${POST_BODY.length}\r\n\r\n${POST_BODY}` : `${head}\r\n`);
     return new Promise((resolve) => {
       let response = '';
@@ -60,6 +65,7 @@ export class Http1Client implements Client {
       const fail = (): void => finish(false, false);
       const read = (text: string): void => {
         response += text;
+        if (response.startsWith('HTTP/1.1 101') && response.endsWith(OK_FRAME)) return finish(true, false);
         if (!isComplete(response)) return;
         if (this.#cookies !== null)
           for (const [, pair = '', name = ''] of response.matchAll(/^set-cookie: *(([^=]+)=[^;\r]*)/gim))

@@ -1,13 +1,13 @@
 /** The visitors of the mixed site, whose requests differ as much as those of a real one. */
 import { SeededRandom } from '../../test/harness/random.ts';
 import { type Arrival, CLIENTS_COUNT } from './arrivals.ts';
-import { ASSETS_PREFIX, LINKS_PREFIX, POLLS_PREFIX } from './backend.ts';
+import { ASSETS_PREFIX, LINKS_PREFIX, POLLS_PREFIX, SOCKETS_PREFIX } from './backend.ts';
 import { runMs, type Variant } from './variants.ts';
 
 const OFFICE_ADDRESS = '127.2.0.1';
 const LINK_RATIO = 0.1;
 const ASSETS_MAX_COUNT = 4;
-/** The part of the GETs that also begin a long poll. At the usual load, two are then open for each worker. */
+/** The part of the GETs that also begin a long poll or a WebSocket. At the usual load, two are then open for each worker. */
 const POLL_RATIO = 0.125;
 const POLL_MEAN_MS = 8_000;
 
@@ -22,10 +22,11 @@ export const CLASSES: Readonly<Record<string, (arrival: Arrival) => boolean>> = 
   sessions: (arrival) => hasSession(arrival.client) && !isPoll(arrival),
   office: (arrival) => officeAddressOf(arrival.client) !== undefined && !isPoll(arrival),
   POSTs: ({ method }) => method === 'POST',
-  'long polls': isPoll,
+  'long polls': (arrival) => isPoll(arrival) && !arrival.path.startsWith(SOCKETS_PREFIX),
+  WebSockets: ({ path }) => path.startsWith(SOCKETS_PREFIX),
 };
 
-/** Turns GETs of the uniform site into one-time links and pages with assets, and adds long polls. PHP gets the same work. */
+/** Turns GETs of the uniform site into one-time links and pages with assets, and adds long polls and WebSockets. PHP gets the same work. */
 export function mix(uniform: readonly Arrival[], variant: Variant): Arrival[] {
   const random = new SeededRandom(variant.seed).fork();
   return uniform.flatMap((arrival, index): Arrival[] => {
@@ -35,6 +36,7 @@ export function mix(uniform: readonly Arrival[], variant: Variant): Arrival[] {
     const page = { ...arrival, ...(isLink ? { path: `${LINKS_PREFIX}${index}` } : { assets }) };
     if (!random.chance(POLL_RATIO)) return [page];
     const workMs = Math.ceil(Math.min(POLL_MEAN_MS * (0.5 + random.next()), runMs(variant) - arrival.atMs));
-    return [page, { ...arrival, path: `${POLLS_PREFIX}${index}`, workMs, timeoutMs: workMs + variant.timeoutMs }];
+    const path = `${index % 2 === 0 ? POLLS_PREFIX : SOCKETS_PREFIX}${index}`;
+    return [page, { ...arrival, path, workMs, timeoutMs: workMs + variant.timeoutMs }];
   });
 }

@@ -2,7 +2,7 @@
  * Runs gunicorn with synchronous workers, or PHP-FPM behind its own nginx. For each request, the application reads its
  * slowdown and its error ratio from the file `behavior`. It appends two lines to the file `journal`: the method and
  * the path, and then the milliseconds by which it overslept. On the mixed site, nginx serves assets itself, and passes
- * long polls to a push server, so neither needs a worker or is affected by the state of PHP.
+ * long polls and WebSockets to a push server, so none of them needs a worker or is affected by the state of PHP.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -106,7 +106,8 @@ export class RealBackend implements Backend {
       events { worker_connections 8000; }
       http { access_log off; server { listen 127.0.0.1:${this.port};
         location ${ASSETS_PREFIX} { root ${this.#folder}; try_files /asset =404; default_type text/css; expires 1h; }
-        location ${POLLS_PREFIX} { proxy_pass http://${PUSH_ADDRESS}:${this.port}; }
+        location ${POLLS_PREFIX} { proxy_pass http://${PUSH_ADDRESS}:${this.port}; proxy_http_version 1.1;
+        proxy_set_header Upgrade $http_upgrade; proxy_set_header Connection $http_connection; }
         location / {
         include /etc/nginx/fastcgi_params;
         fastcgi_param SCRIPT_FILENAME ${import.meta.dirname}/app.php;

@@ -17,7 +17,7 @@ export interface Outcome extends Arrival {
 export interface Score {
   /** The requests lost during and after the incident, per 100 sent during it. A slow recovery takes it above 100. */
   readonly lostPercent: number;
-  /** The same for each class of the mixed site. Its long polls count only here, because they need no worker. */
+  /** The same for each class of the mixed site. Its long polls and WebSockets count only here, because they need no worker. */
   readonly lostPercentByClass: Readonly<Record<string, number>>;
   /** Null if service was still disturbed at the end of the run. */
   readonly recoverySeconds: number | null;

@@ -6,6 +6,7 @@ import { once } from 'node:events';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import { createServer as createHttp2Server, type Http2ServerRequest, type Http2ServerResponse } from 'node:http2';
 import type { Server, Socket } from 'node:net';
+import { WebSocketServer } from 'ws';
 import { type Backend, type Behavior, CHECK_PATH, HEALTHY, type Journal } from './backend.ts';
 import type { Variant } from './variants.ts';
 
@@ -39,6 +40,13 @@ export class SimulatedBackend implements Backend {
       variant.protocol === 'h2c'
         ? createHttp2Server((request, response) => this.#receive(request, response))
         : createServer({ keepAliveTimeout: KEEP_ALIVE_MS }, (request, response) => this.#receive(request, response));
+    const webSockets = new WebSocketServer({ noServer: true });
+    this.#server.on('upgrade', (request: IncomingMessage, socket: Socket, head: Buffer) => {
+      webSockets.handleUpgrade(request, socket, head, (webSocket) => {
+        webSocket.on('error', () => webSocket.terminate());
+        setTimeout(() => webSocket.send('ok'), Number(request.headers['x-work-ms'])).unref();
+      });
+    });
     this.#server.on('connection', (socket) => {
       this.#sockets.add(socket.setNoDelay().once('close', () => this.#sockets.delete(socket)));
     });

@@ -20,7 +20,7 @@ export const DEFAULTS = {
   protocol: 'http1',
   /** `queued` health checks wait for a worker, and `bypass` checks do not. */
   checks: 'queued',
-  /** `uniform`, or `mixed` with assets, sessions, one-time links, long polls and an office. */
+  /** `uniform`, or `mixed` with assets, sessions, one-time links, long polls, WebSockets and an office. */
   site: 'uniform',
   seed: 1,
 };
