@@ -172,13 +172,15 @@ class Simulation {
     const isHopeless = status === 500 || (workMs >= timeoutMs && (type === 'poll' || workMs === HANG_MS));
     if (isHopeless || sentMs < BEGIN_MS - this.#site.timeoutMs) return this.#request(client, demand, () => {});
     if (this.#isDuring) this.#totals.duringCount++;
+    // Losing the request of a patient client must not count as better than serving it late.
+    const lossMs = Math.max(this.#site.timeoutMs, timeoutMs - workMs);
     this.#request(client, demand, (isServed) => {
       if (!isServed) this.#totals.lostCount++;
       for (const name of [type, client.group]) {
         const tally = (this.#tallies[name] ??= { count: 0, lostCount: 0, delayMs: 0 });
         tally.count++;
         tally.lostCount += Number(!isServed);
-        tally.delayMs += isServed ? Math.max(0, this.#agenda.nowMs - sentMs - workMs) : this.#site.timeoutMs;
+        tally.delayMs += isServed ? Math.max(0, this.#agenda.nowMs - sentMs - workMs) : lossMs;
       }
     });
   }
