@@ -113,6 +113,8 @@ export class Task {
 
   /** Expects that every running node sends new clients to exactly these backends, at once. */
   async expectServedBy(...backends: Application[]): Promise<void> {
+    // On a busy machine, a request in progress can be late, and a node then prefers the other backends until its response.
+    if (backends.length > 1) await this.clients.settle();
     for (const [node, reached] of await this.#probe())
       expect(reached, `the backends of ${node} after:\n${this.log.join('\n')}\n`).toBe(
         listOf(backends.map(({ id }) => id)),

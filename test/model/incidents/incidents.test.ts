@@ -33,8 +33,6 @@ test.each(LIMITS)('%s loses at most %f percent, and much more with a plain pool 
 
 /** A short run plays each incident on two sites, and all incidents together cover all sites. */
 const SITES_COUNT = 24;
-/** The one known harm. While other clients give up, a patient one lets their requests pass, as docs/overload.md says. */
-const KNOWN_HARMS: Record<string, unknown[]> = { 'slower-surge 10': [expect.stringMatching(/^export: delayed/)] };
 const seen = { avoidedCount: 0, overloadedCount: 0, avoidedWithSessionsCount: 0 };
 
 test.each(NAMES)(
@@ -44,7 +42,7 @@ test.each(NAMES)(
       const number = 1 + ((2 * NAMES.indexOf(name) + round) % SITES_COUNT);
       const site = mixedSite(number);
       const { adaptive, harms } = compare(site, INCIDENTS[name], SEEDS);
-      expect(harms, `site ${number}`).toEqual(KNOWN_HARMS[`${name} ${number}`] ?? []);
+      expect(harms, `site ${number}`).toEqual([]);
       for (const { repeatedCount, movedCount, events } of adaptive) {
         expect({ repeatedCount, movedCount }, `site ${number}`).toEqual({ repeatedCount: 0, movedCount: 0 });
         const has = (wanted: string): number => Number(events.some(({ event }) => event === wanted));
@@ -74,3 +72,17 @@ test('a calm pool with free workers keeps exactly its shares', () => {
 test('avoids no backend for a short pause, however many requests that makes late', () => {
   expect(simulate({ ...UNIFORM, isAsync: true, pageMs: 20, load: 0.2 }, { pauseMs: 600 }, 1).events).toEqual([]);
 });
+
+test.each([0.1, 0.002])(
+  'a server that has always taken %f of the time, as for a placeholder, keeps its share',
+  (slowdown) => {
+    const servers = [slowdown, 1].map((each) => ({ workers: 16, slowdown: each }));
+    // The capacity includes that of the quick server. This load is 12 requests per second.
+    const load = 0.75 / (1 / slowdown + 1);
+    const site = { ...UNIFORM, servers, pageMs: 1_000, spread: 0.7, load, timeoutMs: 15_000 };
+    const { counts, events } = simulate(site, INCIDENTS.calm, 1);
+    const [quickCount = 0, workingCount = 0] = counts;
+    expect(quickCount / (quickCount + workingCount)).toBeLessThan(0.55);
+    expect(events).toEqual([]);
+  },
+);

@@ -56,8 +56,20 @@ const AVOIDANCE = [
   rule(
     'avoids a backend that warms up',
     'adaptive/observed-request',
-    without(' || (!this.#hasLeft && pool.isWarmingUp(backend))'),
+    without('isWarmingUp ? Infinity : '),
     avoidance('has just started'),
+  ),
+  rule(
+    'holds a backend to the speed of a placeholder',
+    'adaptive/observed-request',
+    ['if (this.#hasLeft) return this.usualMs', 'if (true) return this.usualMs'],
+    avoidance('placeholder'),
+  ),
+  rule(
+    'prefers a peer whose late requests are excused',
+    'adaptive/avoidance',
+    ['2 * peers.filter(isExcused)', '0 * peers.filter(isExcused)'],
+    hedge('if all hang'),
   ),
   mutation(
     'excuses the timeouts of a backend whose peers pass their checks',

@@ -14,7 +14,7 @@ import {
   isWorthLeaving,
   withAttempt,
 } from './peer-comparison.ts';
-import { BAD_MIN_COUNT, RECENT_COUNT, TRIAL_PAUSE_MAX_MS, TRIAL_PAUSE_MIN_MS } from './tuning.ts';
+import { BAD_MIN_COUNT, MEMORY_MS, RECENT_COUNT, TRIAL_PAUSE_MAX_MS, TRIAL_PAUSE_MIN_MS } from './tuning.ts';
 
 /** Each kind needs what the one before it needs, and more. A backend that fails one is not trusted with the later ones. */
 export const KIND = { quick: 0, read: 1, write: 2 } as const;
@@ -124,6 +124,11 @@ export class Avoidance {
     values[CONDITION.lastBadMs] = nowMs;
   }
 
+  /** Takes a late attempt for which the backend is not blamed. Its history then looks better than it is. */
+  noteExcused({ runtime }: Backend): void {
+    runtime.record.set(CONDITION.excusedUntilMs, this.#host.nowMs + MEMORY_MS);
+  }
+
   /** Avoids a backend if its bad attempts are too many to be chance. */
   judge(backend: Backend, kind: Kind, reason: AvoidReason): void {
     const { values } = backend.runtime.record;
@@ -204,6 +209,9 @@ export class Avoidance {
       );
     // In a backlog, late attempts come from the load, and the traffic of an avoided backend would add to that of its peers.
     if (reason === 'slow' && this.#host.hasBacklog) return false;
+    const isExcused = ({ runtime }: Backend): boolean =>
+      runtime.record.get(CONDITION.excusedUntilMs) > this.#host.nowMs;
+    if (reason === 'slow' && 2 * peers.filter(isExcused).length > peers.length) return false;
     return isWorthLeaving(own, Math.max(ratioOf('errors'), ratioOf('slow')));
   }
 

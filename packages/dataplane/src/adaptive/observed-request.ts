@@ -57,6 +57,7 @@ export abstract class ObservedRequest implements SweptRequest, classes.ClassName
   #isBad = false;
   #isUnjudged = false;
   #hasLeft = false;
+  #hasStalled = false;
   #share: FairShare | null = null;
 
   constructor(pool: AdaptivePool, facts: RequestFacts) {
@@ -148,6 +149,7 @@ export abstract class ObservedRequest implements SweptRequest, classes.ClassName
     // V8 would allocate memory for a fraction.
     this.#sentMs = Math.floor(pool.threadMs);
     this.#isBad = isResumed;
+    this.#hasStalled = false;
     this.#number = 0;
     pool.add(this);
     if (isResumed) return;
@@ -172,6 +174,7 @@ export abstract class ObservedRequest implements SweptRequest, classes.ClassName
     const { record } = backend.runtime;
     const sentMs = sharedClockMs(this.#sentMs);
     if (sentMs > record.get(CONDITION.servedSentMs)) record.set(CONDITION.servedSentMs, sentMs);
+    if (this.#hasStalled) record.set(CONDITION.stalledUntilMs, 0);
     if (this.#number > 0) this.#leaveBacklog(record.values, latencyMs, status);
     this.#backend = this.#attempt = null;
     pool.remove(this);
@@ -183,8 +186,10 @@ export abstract class ObservedRequest implements SweptRequest, classes.ClassName
     this.#share?.noteServed();
     if (pool.reservesWorkers && status < 400) this.#reviewClass(backend, latencyMs);
     const { table, nowMs } = pool;
-    if (classes.wantsSample(table, this, nowMs) && !isAvoided(backend))
-      classes.learn(table, this, { latencyMs, nowMs, isUsual: status < 400 && !pool.hasBacklog });
+    if (!classes.wantsSample(table, this, nowMs) || isAvoided(backend)) return;
+    const sample = { latencyMs, nowMs, isUsual: status < 400 && !pool.hasBacklog };
+    classes.learn(table, this, sample);
+    if (sample.isUsual && !this.#isBad) classes.learn(table, classes.namesAt(this, backend.slot), sample);
   }
 
   /** Takes a failure that is the backend's fault: a status of 500 or more, or a broken connection or response. */
@@ -231,14 +236,36 @@ export abstract class ObservedRequest implements SweptRequest, classes.ClassName
     const isLate = waitedMs > classes.lateAfterMs(usualMs);
     if (pool.reservesWorkers && waitedMs >= BAD_AFTER_MS && (isLate || pool.lacksWorkers))
       noteLongWait(pool, this.#inClass(backend));
-    if (waitedMs <= classes.promptMs(usualMs) || (!this.#hasLeft && pool.isWarmingUp(backend))) return;
-    if (waitedMs < MEMORY_MS && !this.#isOvertaken(backend)) this.#stall(backend, waitedMs);
-    if (isLate && !this.#isBad && this.#isStuckInBacklog(backend)) pool.noteShortage(waitedMs);
-    const isClearlyLate =
-      waitedMs >= BAD_AFTER_MS && waitedMs > classes.lateAfterMs(usualMs) + classes.promptMs(usualMs);
-    if (this.#isBad || !(isClearlyLate || (isLate && this.#hasLeft))) return;
+    if (waitedMs <= classes.promptMs(usualMs)) return;
+    const isWarmingUp = !this.#hasLeft && pool.isWarmingUp(backend);
+    if (isLate && !this.#isBad && !isWarmingUp && this.#isStuckInBacklog(backend)) pool.noteShortage(waitedMs);
+    const allowedMs = isWarmingUp ? Infinity : this.#allowedMsAt(backend);
+    if (waitedMs > classes.promptMs(allowedMs) && waitedMs < MEMORY_MS && !this.#isOvertaken(backend))
+      this.#stall(backend, waitedMs);
+    if (this.#isBad || !this.#isTooLate(usualMs)) return;
+    if (!this.#isTooLate(allowedMs)) return pool.avoidance.noteExcused(backend);
     this.#isBad = this.#isUnjudged = true;
     pool.avoidance.noteBad(backend, this.#kind, 'slow');
+  }
+
+  /**
+   * The usual latency to which a backend is held. While the client waits, it is slow only compared with its own past,
+   * because a peer that has always been quicker may be serving a placeholder.
+   */
+  #allowedMsAt({ slot }: Backend): number {
+    if (this.#hasLeft) return this.usualMs;
+    const { table } = this.pool;
+    const cell = classes.findClass(table, classes.namesAt(this, slot));
+    return cell < 0 ? Infinity : Math.max(this.usualMs, table[cell + CLASS.usualMs] as number);
+  }
+
+  /** A request that is only just late may have met a mere pause, so it counts only if its client has left. */
+  #isTooLate(usualMs: number): boolean {
+    const lateMs = classes.lateAfterMs(usualMs);
+    const waitedMs = this.#waitedMs;
+    return this.#hasLeft
+      ? waitedMs > lateMs
+      : waitedMs >= BAD_AFTER_MS && waitedMs > lateMs + classes.promptMs(usualMs);
   }
 
   /** A stall lasts until the next sweep. If a client has waited in vain, it lasts for as long again. */
@@ -246,6 +273,7 @@ export abstract class ObservedRequest implements SweptRequest, classes.ClassName
     const { table, nowMs } = this.pool;
     // One request is little evidence, and a path that is only similar to known ones may be a long poll.
     if (table[this.classCell + CLASS.owner] !== this.pattern) return;
+    this.#hasStalled = true;
     const untilMs = nowMs + (this.#hasLeft ? waitedMs : 2 * SWEEP_MS);
     record.set(CONDITION.stalledUntilMs, Math.max(untilMs, record.get(CONDITION.stalledUntilMs)));
   }

@@ -66,6 +66,11 @@ export function nameClass(names: ClassNames, seed: number, path: string): void {
   names.hasExtension = extension !== 0;
 }
 
+/** The names under which the same class is learned for the backend in `slot` alone. */
+export function namesAt({ pattern, parent, hasExtension }: ClassNames, slot: number): ClassNames {
+  return { pattern: -finish(mix(pattern, slot)), parent: -finish(mix(parent, slot)), hasExtension };
+}
+
 /** Returns the cell that describes a request, or -1 if there is nothing to compare it with. */
 export function findClass(table: Float64Array, { pattern, parent }: ClassNames): number {
   const own = classCell(pattern);

@@ -55,14 +55,17 @@ const after = ({ start, cellsCount, cellLength }: Region): number => start + cel
 
 const POOLS: Region = { start: 0, cellsCount: 4_096, cellLength: 14 };
 const CLASSES: Region = { start: after(POOLS), cellsCount: 8_192, cellLength: CLASS_LENGTH };
-const FLOWS: Region = { start: after(CLASSES), cellsCount: 16_384, cellLength: 3 };
+/** The classes of single backends have a region of their own, so that a large pool does not displace those of the others. */
+const BACKEND_CLASSES: Region = { ...CLASSES, start: after(CLASSES) };
+const FLOWS: Region = { start: after(BACKEND_CLASSES), cellsCount: 16_384, cellLength: 3 };
 const VISITS: Region = { start: after(FLOWS), cellsCount: 131_072, cellLength: 2 };
 
 const cellIn = ({ start, cellsCount, cellLength }: Region, hash: number): number =>
   start + (hash & (cellsCount - 1)) * cellLength;
 
 export const poolCell = (hash: number): number => cellIn(POOLS, hash);
-export const classCell = (hash: number): number => cellIn(CLASSES, hash);
+/** The class of a single backend has a negative hash. */
+export const classCell = (hash: number): number => cellIn(hash < 0 ? BACKEND_CLASSES : CLASSES, hash);
 /** The cell of a client or a host. A collision can only make its usage look higher. */
 export const flowCell = (hash: number): number => cellIn(FLOWS, hash);
 

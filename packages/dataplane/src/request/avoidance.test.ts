@@ -160,6 +160,35 @@ test.each([
   expect(site.events).toEqual(events);
 });
 
+test('keeps a backend that has always been slow, although its peer is quicker with a placeholder', async () => {
+  const site = await AdaptiveSite.start();
+  // The class learns its usual latency from the placeholder, before b2 has served its first page.
+  site.serve = (arrival) => site.render(arrival, arrival.backend === 'b2' ? 404 : 200);
+  await site.callMany(120);
+  site.serve = (arrival) => {
+    if (arrival.backend === 'b2') site.pass(2_000);
+    site.render(arrival);
+  };
+  const results = await site.callMany(20);
+  expect([results.filter(({ body }) => body === 'b2').length, site.events]).toEqual([10, []]);
+});
+
+test('ends a stall with the response to the asset that has caused it', async () => {
+  const site = await AdaptiveSite.start();
+  for (let round = 0; round < 4; round++) {
+    await site.callMany(1);
+    site.pass(300);
+  }
+  site.serve = () => {};
+  const { arrival, result } = await site.open();
+  site.serve = (each) => each.respond();
+  site.pass(300);
+  expect(bodies(await site.callMany(4))).toEqual(['b2']);
+  arrival.respond();
+  await result;
+  expect(bodies(await site.callMany(4))).toEqual(['b1', 'b2']);
+});
+
 test('sends a backup nothing, although the only primary backend fails', async () => {
   const site = await AdaptiveSite.start({ backupsCount: 1 });
   failAt(site, 'b1');

@@ -32,30 +32,32 @@ export const CONDITION = {
   /** The good attempts in a row since the avoidance began. */
   passedCount: 10,
   stalledUntilMs: 11,
+  /** Until this time, the backend has late attempts that its histories omit. */
+  excusedUntilMs: 12,
 
   // The backlog.
   /** The sequence number of the last request, and the highest one that has had a response. */
-  sentNumber: 12,
-  servedNumber: 13,
+  sentNumber: 13,
+  servedNumber: 14,
   /** When the newest request was sent that has had any response, a response from a worker, and a timely page. */
-  servedSentMs: 14,
-  workerSentMs: 15,
-  timelySentMs: 16,
+  servedSentMs: 15,
+  workerSentMs: 16,
+  timelySentMs: 17,
   /** When a response from a worker last began. */
-  respondedMs: 17,
+  respondedMs: 18,
   /** The most requests that may be pending. */
-  limit: 18,
+  limit: 19,
   /** Until this time, the backend is reported as overloaded, because its limit has recently made a request wait. */
-  overloadedUntilMs: 19,
+  overloadedUntilMs: 20,
 
   // Histories of the last attempts.
   /** Which responses have needed no work, among those to quick requests and among the others. */
-  quickShortcuts: 20,
-  shortcuts: 21,
+  quickShortcuts: 21,
+  shortcuts: 22,
   /** The first of six: which attempts have failed and which were late, for each kind of request. */
-  histories: 22,
+  histories: 23,
 } as const;
-export const CONDITION_LENGTH = 28;
+export const CONDITION_LENGTH = 29;
 
 /** `errors`: it fails more requests than its peers. `slow`: more of its responses are late. */
 export const AVOID_REASONS = ['errors', 'slow'] as const;
@@ -71,7 +73,7 @@ export const AVOIDANCE_EXPIRY_MS = 120_000;
 const LIMIT_MIN_COUNT = 2;
 
 /** The space for what the proxy threads know about pools, request classes and clients. */
-const TRAFFIC_BYTES = 2 ** 22;
+const TRAFFIC_BYTES = 5 * 2 ** 20;
 
 export interface SlotHolder {
   readonly id: string;
