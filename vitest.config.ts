@@ -81,7 +81,8 @@ const OTHER_TIERS = [
   ...SLOW_FILES,
   '**/node_modules/**',
 ];
-const integrationFiles = (): string[] => globSync(INTEGRATION_FILES, { cwd: import.meta.dirname, exclude: OTHER_TIERS });
+const integrationFiles = (): string[] =>
+  globSync(INTEGRATION_FILES, { cwd: import.meta.dirname, exclude: OTHER_TIERS });
 
 /** Tests of the data plane allocate many Buffers, and V8 would collect a worker's whole heap after every few of them. */
 const FEWER_COLLECTIONS = ['--initial-old-space-size=768', '--external-memory-accounted-in-global-limit'];

@@ -8,6 +8,8 @@ export const POLLS_PREFIX = '/events/';
 export const SOCKETS_PREFIX = `${POLLS_PREFIX}socket/`;
 export const LINKS_PREFIX = '/confirm/';
 export const LOGIN_PATH = '/login';
+/** A WebSocket frame with the text `ok`. */
+export const OK_FRAME = '\x81\x02ok';
 
 export interface Behavior {
   /** The factor by which all service times grow. */

@@ -2,15 +2,13 @@
 import { type ClientHttp2Session, connect as connectHttp2, constants } from 'node:http2';
 import { connect, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { CHECK_PATH, SOCKETS_PREFIX } from './backend.ts';
+import { CHECK_PATH, OK_FRAME, SOCKETS_PREFIX } from './backend.ts';
 
 const READY_TIMEOUT_MS = 60_000;
 const READY_POLL_MS = 200;
 const POST_BODY = 'order';
 const UPGRADE_FIELDS =
   'Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n';
-/** A WebSocket frame with the text `ok`. */
-const OK_FRAME = '\x81\x02ok';
 
 export interface Request {
   readonly method: 'GET' | 'POST';

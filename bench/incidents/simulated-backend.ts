@@ -2,17 +2,19 @@
  * A backend with a fixed number of workers that only sleep, and a backlog in front of them. Like gunicorn and PHP-FPM,
  * it works on a request even if the client has left.
  */
+import { hash } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import { createServer as createHttp2Server, type Http2ServerRequest, type Http2ServerResponse } from 'node:http2';
 import type { Server, Socket } from 'node:net';
-import { WebSocketServer } from 'ws';
-import { type Backend, type Behavior, CHECK_PATH, HEALTHY, type Journal } from './backend.ts';
+import { type Backend, type Behavior, CHECK_PATH, HEALTHY, type Journal, OK_FRAME } from './backend.ts';
 import type { Variant } from './variants.ts';
 
 /** Multiples of the golden ratio spread errors evenly, so that each contestant meets the same number. */
 const GOLDEN_RATIO = 0.618;
 const KEEP_ALIVE_MS = 600_000;
+/** RFC 6455 §1.3. */
+const WEBSOCKET_GUID = '258EAFA5-E914-47DA-95CA-C5AB0DC85B11';
 
 interface Job {
   readonly workMs: number;
@@ -40,13 +42,7 @@ export class SimulatedBackend implements Backend {
       variant.protocol === 'h2c'
         ? createHttp2Server((request, response) => this.#receive(request, response))
         : createServer({ keepAliveTimeout: KEEP_ALIVE_MS }, (request, response) => this.#receive(request, response));
-    const webSockets = new WebSocketServer({ noServer: true });
-    this.#server.on('upgrade', (request: IncomingMessage, socket: Socket, head: Buffer) => {
-      webSockets.handleUpgrade(request, socket, head, (webSocket) => {
-        webSocket.on('error', () => webSocket.terminate());
-        setTimeout(() => webSocket.send('ok'), Number(request.headers['x-work-ms'])).unref();
-      });
-    });
+    this.#server.on('upgrade', acceptWebSocket);
     this.#server.on('connection', (socket) => {
       this.#sockets.add(socket.setNoDelay().once('close', () => this.#sockets.delete(socket)));
     });
@@ -118,4 +114,12 @@ export class SimulatedBackend implements Backend {
     if (this.#behavior.hangs) this.#suspended.push(action);
     else action();
   }
+}
+
+/** Sends one message after the time that the request asks for. It needs no worker. */
+function acceptWebSocket({ headers }: IncomingMessage, socket: Socket): void {
+  const accept = hash('sha1', `${headers['sec-websocket-key']}${WEBSOCKET_GUID}`, 'base64');
+  const fields = `Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Accept: ${accept}`;
+  socket.on('error', () => socket.destroy()).write(`HTTP/1.1 101 Switching Protocols\r\n${fields}\r\n\r\n`);
+  setTimeout(() => socket.resume().end(OK_FRAME, 'latin1'), Number(headers['x-work-ms'])).unref();
 }
