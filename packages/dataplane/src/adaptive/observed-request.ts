@@ -306,7 +306,8 @@ export abstract class ObservedRequest implements SweptRequest, classes.ClassName
     if (this.#number <= servedNumber) return;
     values[CONDITION.servedNumber] = this.#number;
     if (usualMs === Infinity) return;
-    const measurement = { aheadCount: this.#aheadCount, latencyMs, usualMs };
+    const queuedMs = this.waitReason === 'overload' ? this.#sentMs - this.facts.arrivedMs : 0;
+    const measurement = { aheadCount: this.#aheadCount, latencyMs, usualMs, queuedMs };
     const { isFlood } = this;
     // On a quiet site, a flood can keep the workers busy for long before it delays a visitor.
     if (isFlood && latencyMs > classes.lateAfterMs(usualMs)) pool.postponeNormal();
