@@ -1,4 +1,4 @@
-/** The nodes in front of a simulated site, each with the real policy of its proxy threads. No backend is ever marked down. */
+/** The nodes in front of a simulated site, each with the real policy of its proxy threads. There are no health checks. */
 import {
   affinitySpec,
   backendSpec,
@@ -54,9 +54,9 @@ export class SimulatedCluster {
     return (threads[Math.floor(connection / this.#nodes.length) % threads.length] as ModelThread).request(client);
   }
 
-  /** Tells the nodes that the first backend has just come up. */
-  noteStart(): void {
-    const { id, weight, state, verdict } = this.#pool.backends[0]!;
+  /** Tells the nodes that the first backend has just come up, or gone down. */
+  noteVerdict(verdict: 'up' | 'down'): void {
+    const { id, weight, state } = this.#pool.backends[0]!;
     for (const thread of this.#nodes.flat())
       thread.update({ pool: 'app', id, weight, state, verdict, upSinceMs: this.#agenda.nowMs });
   }

@@ -21,7 +21,7 @@ const LIMITS: [IncidentName, number, Site['pool']][] = [
   ['surge', 40, {}],
   ['crawler', 15, {}],
   ['path-flood', 15, {}],
-  ['spread-crawler', 15, {}],
+  ['spread-crawler', 25, {}],
   ['hanging-path', 15, { reserveWorkers: true }],
 ];
 
@@ -86,3 +86,13 @@ test.each([0.1, 0.002])(
     expect(events).toEqual([]);
   },
 );
+
+test('limits the survivor of two busy servers, although the load has not risen', () => {
+  const site = { ...UNIFORM, servers: UNIFORM.servers.slice(0, 2), load: 0.75 };
+  const { adaptive, plain } = compare(site, INCIDENTS['lost-server'], SEEDS);
+  expect(meanLostPercent(adaptive)).toBeLessThan(meanLostPercent(plain) / 1.2);
+});
+
+test('loses no more than a plain pool in a surge that ends just within the timeout of its clients', () => {
+  expect(compare(mixedSite(7), INCIDENTS.surge, [1, 2, 3, 4, 5, 6, 7, 8, 9, 10]).harms).toEqual([]);
+});

@@ -6,6 +6,8 @@ export interface Incident {
   readonly faults?: Partial<Server['faults']>;
   /** The first server starts again with empty caches. */
   readonly restarts?: boolean;
+  /** The first server is out of service. */
+  readonly isDown?: boolean;
   /** The first server stands still for this long, or all do so again and again. */
   readonly pauseMs?: number;
   readonly repeatedPauseMs?: number;
@@ -38,6 +40,7 @@ export const INCIDENTS = {
   'failing-reports': { faults: { failsReports: true } },
   'lost-files': { faults: { hasLostFiles: true } },
   restart: { restarts: true },
+  'lost-server': { isDown: true },
   pause: { pauseMs: 4_000 },
   pauses: { repeatedPauseMs: 600 },
   'full-load': { load: 1 },

@@ -109,7 +109,11 @@ class Simulation {
     if (pauseMs !== undefined) victim.pause(pauseMs);
     if (restarts === true) {
       victim.restart();
-      this.#cluster.noteStart();
+      this.#cluster.noteVerdict('up');
+    }
+    if (this.#incident.isDown === true && this.#servers.length > 1) {
+      this.#cluster.noteVerdict('down');
+      this.#agenda.at(END_MS, () => this.#cluster.noteVerdict('up'));
     }
     if (repeatedPauseMs !== undefined)
       for (const server of this.#servers)

@@ -62,7 +62,7 @@ const AVOIDANCE = [
   rule(
     'holds a backend to the speed of a placeholder',
     'adaptive/observed-request',
-    ['if (this.#hasLeft) return this.usualMs', 'if (true) return this.usualMs'],
+    ['if (cell < 0) return this.#hasLeft ?', 'if (true) return true ?'],
     avoidance('placeholder'),
   ),
   rule(

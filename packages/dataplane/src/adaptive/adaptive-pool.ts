@@ -99,8 +99,8 @@ export class AdaptivePool implements AvoidanceHost {
   }
 
   /**
-   * True if the backlog has grown since it began. Until then, only floods wait, because responses that are evenly
-   * late may also come from a slow dependency of backends that have room.
+   * True if the backlog has grown since it began, and clients have given up. Until then, only floods wait: responses that
+   * are evenly late may come from a slow dependency, and the one queue of a backend is fairer than one on each node.
    */
   get hasBacklogGrown(): boolean {
     return this.table[this.cell + POOL.grownLatencyMs] === 0;
@@ -131,15 +131,21 @@ export class AdaptivePool implements AvoidanceHost {
     if (this.waitingCount > 0) table[cell + POOL.backlogUntilMs] = this.nowMs + MEMORY_MS + latencyMs;
     const grownMs = table[cell + POOL.grownLatencyMs] as number;
     if (showsShortage && grownMs === Infinity) table[cell + POOL.grownLatencyMs] = GROWTH_RATIO * latencyMs;
-    else if (showsShortage && latencyMs > grownMs) table[cell + POOL.grownLatencyMs] = 0;
+    else if (showsShortage && latencyMs > grownMs && this.timeoutMs < Infinity) table[cell + POOL.grownLatencyMs] = 0;
   }
 
-  /** The usage as a multiple of the normal one. It is 0 until that is known. */
+  /** The usage of each backend as a multiple of the normal one, so the loss of a backend raises it too. It is 0 until that is known. */
   get usageRatio(): number {
     const { table, cell, nowMs } = this;
     const normalForMs = normalWorkOf(table, cell + POOL.unitFlow);
-    if (normalForMs < USAGE_PERIOD_MS) return 0;
-    return usageOf(table, cell, nowMs) / USAGE_PERIOD_MS / (normalWorkOf(table, cell) / normalForMs);
+    if (normalForMs < USAGE_PERIOD_MS * this.#backendsCount) return 0;
+    return (
+      usageOf(table, cell, nowMs) / USAGE_PERIOD_MS / this.#backendsCount / (normalWorkOf(table, cell) / normalForMs)
+    );
+  }
+
+  get #backendsCount(): number {
+    return Math.max(1, this.pool.servingCount);
   }
 
   /** Adds up the work of quick requests, and returns it now and then, so that one is charged for all. */
@@ -164,7 +170,10 @@ export class AdaptivePool implements AvoidanceHost {
     const isLasting = nowMs > (table[cell + POOL.lastingFromMs] as number);
     const charge = { workMs, nowMs, isNormal: !this.hasBacklog && (isCalm || isLasting) };
     const lastMs = table[cell + USAGE.atMs] || nowMs;
-    addUsage(table, cell + POOL.unitFlow, { ...charge, workMs: Math.min(nowMs - lastMs, NORMAL_PERIOD_MS) });
+    addUsage(table, cell + POOL.unitFlow, {
+      ...charge,
+      workMs: Math.min(nowMs - lastMs, NORMAL_PERIOD_MS) * this.#backendsCount,
+    });
     addUsage(table, cell, charge);
     return charge;
   }

@@ -9,25 +9,23 @@
  */
 import { CONDITION, limitOf } from '@flotilla/shared';
 import { approach, promptMs } from './request-class.ts';
-import { GROWTH_RATIO, SMOOTHING_RATIO, USAGE_PERIOD_MS } from './tuning.ts';
+import { GROWTH_RATIO, SMOOTHING_RATIO } from './tuning.ts';
 
 export interface Measurement {
   /** The requests that were pending when this one was sent. */
   readonly aheadCount: number;
   readonly latencyMs: number;
   readonly usualMs: number;
-  /** How long the request has waited in this node's queue. */
-  readonly queuedMs: number;
 }
 
 export const pendingCount = (values: Float64Array): number =>
   Math.max(0, (values[CONDITION.sentNumber] as number) - (values[CONDITION.servedNumber] as number));
 
 /** Takes a response that has overtaken all others, and adjusts the limit. Returns true if the backend lacks workers. */
-export function measure(values: Float64Array, { aheadCount, latencyMs, usualMs, queuedMs }: Measurement): boolean {
+export function measure(values: Float64Array, { aheadCount, latencyMs, usualMs }: Measurement): boolean {
   const speedRatio = promptMs(usualMs) / latencyMs;
-  // The spare requests make the nodes that share a backend converge on equal waits, because a longer queue gets more.
-  const target = (aheadCount + 1) * Math.min(GROWTH_RATIO, speedRatio) + 1 + queuedMs / USAGE_PERIOD_MS;
+  // The spare request makes the nodes that share a backend converge on equal limits.
+  const target = (aheadCount + 1) * Math.min(GROWTH_RATIO, speedRatio) + 1;
   const hasWaited = speedRatio < 1 && aheadCount > 0;
   if (hasWaited || target > limitOf(values)) approach(values, CONDITION.limit, target, SMOOTHING_RATIO);
   return hasWaited && pendingCount(values) >= limitOf(values);

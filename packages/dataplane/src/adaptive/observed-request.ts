@@ -8,7 +8,7 @@ import { FairShare } from './fair-share.ts';
 import { type ClassRequest, noteAdmitted, noteLongWait, noteSlowResponse, noteTimely } from './hanging-class.ts';
 import * as classes from './request-class.ts';
 import { CLASS } from './traffic-table.ts';
-import { BAD_AFTER_MS, DEPARTED_AFTER_MS, MEMORY_MS, QUICK_MS } from './tuning.ts';
+import { BAD_AFTER_MS, DEPARTED_AFTER_MS, MEMORY_MS, QUICK_MS, SURGE_RATIO } from './tuning.ts';
 
 /** What the policy needs to know of a request. Times are those of the thread's coarse clock. */
 export interface RequestFacts {
@@ -185,10 +185,16 @@ export abstract class ObservedRequest implements SweptRequest, classes.ClassName
     if (!this.isSparedBy(backend)) pool.avoidance.noteResponse(backend, this.#kind, isShortcut, this.#isBad);
     this.#share?.noteServed();
     if (pool.reservesWorkers && status < 400) this.#reviewClass(backend, latencyMs);
-    const { table, nowMs } = pool;
-    if (!classes.wantsSample(table, this, nowMs) || isAvoided(backend)) return;
-    const sample = { latencyMs, nowMs, isUsual: status < 400 && !pool.hasBacklog };
-    classes.learn(table, this, sample);
+    this.#learn(backend, latencyMs, status);
+  }
+
+  #learn(backend: Backend, latencyMs: number, status: number): void {
+    const { table, nowMs } = this.pool;
+    const isSampled = classes.wantsSample(table, this, nowMs);
+    // A quicker peer would otherwise take most samples of a class, and leave the backend without a past.
+    if ((!isSampled && latencyMs < QUICK_MS) || isAvoided(backend)) return;
+    const sample = { latencyMs, nowMs, isUsual: status < 400 && !this.pool.hasBacklog };
+    if (isSampled) classes.learn(table, this, sample);
     if (sample.isUsual && !this.#isBad) classes.learn(table, classes.namesAt(this, backend.slot), sample);
   }
 
@@ -249,14 +255,16 @@ export abstract class ObservedRequest implements SweptRequest, classes.ClassName
   }
 
   /**
-   * The usual latency to which a backend is held. While the client waits, it is slow only compared with its own past,
-   * because a peer that has always been quicker may be serving a placeholder.
+   * The usual latency to which a backend is held. It is slow only compared with its own past, because a peer that has
+   * always been quicker may be serving a placeholder. Without a past, it is blamed only if the client has left.
    */
   #allowedMsAt({ slot }: Backend): number {
-    if (this.#hasLeft) return this.usualMs;
     const { table } = this.pool;
     const cell = classes.findClass(table, classes.namesAt(this, slot));
-    return cell < 0 ? Infinity : Math.max(this.usualMs, table[cell + CLASS.usualMs] as number);
+    if (cell < 0) return this.#hasLeft ? this.usualMs : Infinity;
+    const ownMs = table[cell + CLASS.usualMs] as number;
+    // Its peers do other work, so its slowest requests would always count against it.
+    return ownMs > SURGE_RATIO * this.usualMs + QUICK_MS ? Infinity : Math.max(this.usualMs, ownMs);
   }
 
   /** A request that is only just late may have met a mere pause, so it counts only if its client has left. */
@@ -306,8 +314,7 @@ export abstract class ObservedRequest implements SweptRequest, classes.ClassName
     if (this.#number <= servedNumber) return;
     values[CONDITION.servedNumber] = this.#number;
     if (usualMs === Infinity) return;
-    const queuedMs = this.waitReason === 'overload' ? this.#sentMs - this.facts.arrivedMs : 0;
-    const measurement = { aheadCount: this.#aheadCount, latencyMs, usualMs, queuedMs };
+    const measurement = { aheadCount: this.#aheadCount, latencyMs, usualMs };
     const { isFlood } = this;
     // On a quiet site, a flood can keep the workers busy for long before it delays a visitor.
     if (isFlood && latencyMs > classes.lateAfterMs(usualMs)) pool.postponeNormal();

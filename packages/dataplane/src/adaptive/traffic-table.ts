@@ -9,7 +9,7 @@
 export const USAGE = { workMs: 0, atMs: 1, normalWorkMs: 2 } as const;
 
 export const POOL = {
-  /** The usage of a flow that causes one unit of work per millisecond, which converts normal work into a rate. */
+  /** The usage of a flow that causes one unit of work per backend and millisecond, which converts normal work into a rate. */
   unitFlow: 3,
   /** Until these times, the pool lacks workers, and has a backlog. */
   shortageUntilMs: 6,

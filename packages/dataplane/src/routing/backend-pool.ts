@@ -178,6 +178,10 @@ export class BackendPool implements Pool {
     return this.#pickFrom('sessionTiers', hash32(key, KEY_SEED), request);
   }
 
+  get servingCount(): number {
+    return this.plan().tiers[0]?.backends.length ?? 0;
+  }
+
   equalsOf({ spec }: Backend): readonly Backend[] {
     const tiers = this.plan().tiers.filter(({ priority }) => priority === spec.priority);
     return tiers.length === 1 ? (tiers[0] as Tier).backends : tiers.flatMap(({ backends }) => backends);

@@ -94,6 +94,8 @@ export interface Pool {
   pickByKey(key: string, request: PickContext): Backend | null;
   /** Returns the backends that take new work and have the priority of this one. */
   equalsOf(backend: Backend): readonly Backend[];
+  /** The number of backends that share the new work, without backups that wait. */
+  readonly servingCount: number;
   /** Whether any backend is eligible for new sessions. */
   hasEligibleBackend(): boolean;
   /** Whether `upstream.maxConnections` keeps this node from sending the backend another request right now. */
