@@ -90,7 +90,7 @@ test.each([0.1, 0.002])(
 test('limits the survivor of two busy servers, although the load has not risen', () => {
   const site = { ...UNIFORM, servers: UNIFORM.servers.slice(0, 2), load: 0.75 };
   const { adaptive, plain } = compare(site, INCIDENTS['lost-server'], SEEDS);
-  expect(meanLostPercent(adaptive)).toBeLessThan(meanLostPercent(plain) / 1.2);
+  expect(meanLostPercent(adaptive)).toBeLessThan(meanLostPercent(plain) / 2);
 });
 
 test('loses no more than a plain pool in a surge that ends just within the timeout of its clients', () => {

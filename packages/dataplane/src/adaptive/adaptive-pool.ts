@@ -99,7 +99,7 @@ export class AdaptivePool implements AvoidanceHost {
   }
 
   /**
-   * True if the backlog has grown since it began, and clients have given up. Until then, only floods wait: responses that
+   * True if the backlog has grown since it began, and will last. Until then, only floods wait: responses that
    * are evenly late may come from a slow dependency, and the one queue of a backend is fairer than one on each node.
    */
   get hasBacklogGrown(): boolean {
@@ -131,7 +131,12 @@ export class AdaptivePool implements AvoidanceHost {
     if (this.waitingCount > 0) table[cell + POOL.backlogUntilMs] = this.nowMs + MEMORY_MS + latencyMs;
     const grownMs = table[cell + POOL.grownLatencyMs] as number;
     if (showsShortage && grownMs === Infinity) table[cell + POOL.grownLatencyMs] = GROWTH_RATIO * latencyMs;
-    else if (showsShortage && latencyMs > grownMs && this.timeoutMs < Infinity) table[cell + POOL.grownLatencyMs] = 0;
+    else if (showsShortage && latencyMs > grownMs && this.#isLasting) table[cell + POOL.grownLatencyMs] = 0;
+  }
+
+  /** A surge may end before any client gives up, but a backend that is out of service takes longer to return. */
+  get #isLasting(): boolean {
+    return this.timeoutMs < Infinity || this.#backendsCount < this.pool.backends.length;
   }
 
   /** The usage of each backend as a multiple of the normal one, so the loss of a backend raises it too. It is 0 until that is known. */

@@ -45,7 +45,7 @@ export const NORMAL_PERIOD_MS = 60_000;
 export const LASTING_MS = 15_000;
 /** A backlog begins only above this multiple of the normal usage, and limits never take the usage below the second. */
 export const SURGE_RATIO = 1.5;
-export const FLOOR_RATIO = 1.2;
+export const FLOOR_RATIO = 0.8;
 /** The factor by which one response can raise a limit, and by which the latency must rise until a backlog has grown. */
 export const GROWTH_RATIO = 2;
 /** A flow is heavy if its share of the usage is above this many times its normal share, plus the first margin. With the second, it is a flood. */
