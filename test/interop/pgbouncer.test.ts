@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';
-import { probeKind } from '@flotilla/controlplane/testing';
+import { probeCode, probeKind } from '@flotilla/controlplane/testing';
 import { freePorts, waitFor } from '@flotilla/shared/testing';
 import { AS_POSTGRES, createPostgres, startPostgres } from './postgres.ts';
 import { ExternalServer, has, postgresPrograms, run, Scratch } from './tools.ts';
@@ -50,6 +50,8 @@ it.skipIf(postgresPrograms() === null || !['pgbouncer', 'psql', 'setpriv'].every
     session.write('Q\0\0\0\x0aBEGIN\0');
     await once(session, 'data');
     await becomes(/^busy: logged in, but the query for the role got no result$/);
+    const codeFor = (role: string) => probeCode(port, { protocol: 'postgresql', role, timeoutMs: 2_000 });
+    expect(await Promise.all(['primary', 'standby'].map(codeFor))).toEqual(['SERVER_FULL', 'NO_SERVER']);
     session.destroy();
     await becomes(/^up: primary$/);
 

@@ -17,6 +17,10 @@ export async function probeKind(port: number, health: object, rest: Partial<Prob
   return `${failureKind({ target, opinion: null, role: 'unchanged' }, ok, code) ?? 'up'}: ${detail}`;
 }
 
+/** Returns the code of a failure, such as `SERVER_FULL`, with which a backend keeps its last role. */
+export const probeCode = async (port: number, health: object): Promise<string | undefined> =>
+  (await runProbe(port, health, {})).code;
+
 async function runProbe(port: number, health: object, rest: Partial<ProbeTarget>) {
   const pool = validatePool({ name: 'api', health: { intervalMs: 60_000, timeoutMs: 30_000, ...health } });
   if (!pool.ok) throw new Error(JSON.stringify(pool.errors));

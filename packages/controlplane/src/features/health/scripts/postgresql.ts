@@ -83,8 +83,9 @@ function* readMessage(peer: Conversation): Reading<{ readonly type: string; read
 
 function* checkRole(peer: Conversation, wanted: string): Reading<Outcome> {
   // A pooler delays the query both if its server is gone and if all its connections to that server are in use.
-  // So this counts as a full server, which keeps its last role until another one is promoted.
-  peer.attempt.decided = { ...down('logged in, but the query for the role got no result'), code: SERVER_FULL };
+  // No other server could stand in for a primary, so that one counts as full, and keeps its role until another is promoted.
+  const waiting = noServer('logged in, but the query for the role got no result');
+  peer.attempt.decided = wanted === 'primary' ? { ...waiting, code: SERVER_FULL } : waiting;
   peer.send(`Q${withLength(`${ROLE_QUERY}\0`)}`);
   const outcome = yield* readRole(peer, wanted);
   peer.attempt.decided = null;
