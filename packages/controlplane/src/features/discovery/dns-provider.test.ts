@@ -49,3 +49,19 @@ it.each([
   }
   expect(results).toMatchObject([{ items }, { items: remaining }]);
 });
+
+it.each([
+  [false, [{ address: '198.18.0.2:80' }, { address: '198.18.0.3:80' }]],
+  [true, [{ address: '198.18.0.3:80' }]],
+])('looks a name up after a broken connection, and drops its address if isRefused is %s', async (isRefused, left) => {
+  const { server, items, provider } = await setUp();
+  server.set('pods.test', { a: ['198.18.0.2'], ttlS: 600 });
+  const results: object[] = [];
+  for await (const update of provider.watch(new AbortController().signal)) {
+    if (update.type !== 'changed') continue;
+    if (results.push(...update.resources) === 2) break;
+    server.set('pods.test', { a: ['198.18.0.3'], ttlS: 600 });
+    setImmediate(() => provider.noteFailure({ pool: 'api', id: '198-18-0-2-80', isRefused }));
+  }
+  expect(results).toMatchObject([{ items }, { items: left }]);
+});

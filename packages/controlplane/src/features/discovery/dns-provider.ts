@@ -5,10 +5,11 @@
 import { EventEmitter, on } from 'node:events';
 import type { DiscoverConfig } from '@flotilla/shared/schema';
 import type { ClusterHost } from '../../host/cluster-host.ts';
-import { backendKey, type BackendKey, type PoolRow, TEXT_MAX_CHARS } from '../../state-machine/index.ts';
+import { backendKey, type PoolRow, TEXT_MAX_CHARS } from '../../state-machine/index.ts';
 import { readDiscover } from '../configuration/state/index.ts';
 import type { Provider, Update } from '../providers/index.ts';
 import { type DnsResult, presentItems } from './dns-store.ts';
+import type { FailureReport } from './failure-reports.ts';
 import { KnownBackends } from './known-backends.ts';
 import {
   FAILURE_LOOKUP_PAUSE_MS,
@@ -34,8 +35,9 @@ interface TrackedPool {
   /** The failing health checks as text, now and at the start of the last lookup. A difference causes another lookup. */
   health: string;
   lookedUpHealth: string;
-  /** The addresses that have failed since the last lookup began, and when such failures have last caused a lookup. */
-  readonly failed: Set<string>;
+  /** The addresses that have failed since the last lookup began, and whether each has refused a connection. */
+  readonly failed: Map<string, boolean>;
+  /** When such failures have last caused a lookup. */
   hurriedMs: number;
   /** When the current series of failed or partial lookups began, or null if the last lookup succeeded in full. */
   failingSinceMs: number | null;
@@ -99,12 +101,12 @@ export class DnsProvider implements Provider<DnsResult> {
   }
 
   /** Takes a single failed connection or check of any node. */
-  noteFailure({ pool, id }: BackendKey): void {
+  noteFailure({ pool, id, isRefused }: FailureReport): void {
     const tracked = this.#tracked.get(pool);
     const address = this.#host.state.backends.get(backendKey(pool, id))?.config.address;
     if (tracked === undefined || address === undefined) return;
     const isFirst = tracked.failed.size === 0;
-    tracked.failed.add(address);
+    tracked.failed.set(address, isRefused || tracked.failed.get(address) === true);
     if (isFirst) this.poll();
   }
 
@@ -114,8 +116,8 @@ export class DnsProvider implements Provider<DnsResult> {
     this.#healthReadMs = nowMs;
     for (const tracked of this.#tracked.values()) {
       const failing = failingAddresses(this.#host.state, tracked.pool);
-      for (const address of failing.keys()) tracked.known.noteFailed(address, 'down');
-      tracked.health = [...failing].join();
+      for (const [address, { isDown }] of failing) tracked.known.noteFailed(address, { isDown });
+      tracked.health = failing.size === 0 ? '' : JSON.stringify([...failing]);
       if (tracked.health !== tracked.lookedUpHealth) tracked.dueMs = Math.min(tracked.dueMs, nowMs);
     }
   }
@@ -136,7 +138,7 @@ export class DnsProvider implements Provider<DnsResult> {
     }
     const known = new KnownBackends(presentItems(this.#host.state, name, source));
     const fresh = { pool: name, source, known, row, discover, dueMs: nowMs, isBusy: false, failingSinceMs: null };
-    this.#tracked.set(name, { ...fresh, health: '', lookedUpHealth: '', failed: new Set(), hurriedMs: -Infinity });
+    this.#tracked.set(name, { ...fresh, health: '', lookedUpHealth: '', failed: new Map(), hurriedMs: -Infinity });
   }
 
   #forget(pool: string): void {
@@ -162,7 +164,7 @@ export class DnsProvider implements Provider<DnsResult> {
   async #refresh(tracked: TrackedPool): Promise<void> {
     const { pool, discover, row } = tracked;
     tracked.lookedUpHealth = tracked.health;
-    for (const address of tracked.failed) tracked.known.noteFailed(address, 'once');
+    for (const [address, isRefused] of tracked.failed) if (isRefused) tracked.known.noteFailed(address, { isRefused });
     tracked.failed.clear();
     const answer = await lookUp(discover).catch((error: unknown) => error as Error);
     // Discard the result if the term or the pool has changed. The pool is then looked up again.
@@ -198,6 +200,7 @@ export class DnsProvider implements Provider<DnsResult> {
     const { pool, source, known } = tracked;
     const { state } = this.#host;
     if (error instanceof NoAddressesError) known.dropFailed();
+    else known.dropStopped();
     // The backends of a previous name stay until the new one resolves.
     const isChanged = state.discoveries.get(pool)?.source === source && !hasDiscovered(state, pool, known.items);
     const items = isChanged ? known.items : null;

@@ -8,29 +8,33 @@ import type { PeerChannel, PeerLinks } from '../../rpc/peer-links.ts';
 import { backendKey, type BackendKey, clusterLevel } from '../../state-machine/index.ts';
 import { FAILURE_LOOKUP_PAUSE_MS } from './limits.ts';
 
-/** What a client sees of a server that has stopped. An error status shows that the server is still there. */
-const BROKEN_CONNECTIONS: ReadonlySet<string> = new Set<OutcomeName>([
+export interface FailureReport extends BackendKey {
+  /** True if nothing has accepted the connection. A working server can reset one too, or be slow. */
+  readonly isRefused: boolean;
+}
+
+const REFUSED_OUTCOMES: ReadonlySet<string> = new Set<OutcomeName>([
   'upstream-connect-failure',
   'upstream-connect-timeout',
   'backend-unreachable',
-  'upstream-reset',
 ]);
+const REFUSED_CODES = new Set(['ECONNREFUSED', 'EHOSTUNREACH']);
 
 export class FailureReports {
   readonly #host: ClusterHost;
-  readonly #onFailure: (backend: BackendKey) => void;
-  readonly #channel: PeerChannel<BackendKey>;
-  /** The backends that have been reported since `#sinceMs`. */
+  readonly #onFailure: (failure: FailureReport) => void;
+  readonly #channel: PeerChannel<FailureReport>;
+  /** What has been reported since `#sinceMs`. */
   readonly #reported = new Set<string>();
   #sinceMs = -Infinity;
 
   /** `onFailure` is called on the leader, for the failures of all nodes. */
-  constructor(host: ClusterHost, peerLinks: PeerLinks, onFailure: (backend: BackendKey) => void) {
+  constructor(host: ClusterHost, peerLinks: PeerLinks, onFailure: (failure: FailureReport) => void) {
     this.#host = host;
     this.#onFailure = onFailure;
-    this.#channel = peerLinks.channel<BackendKey>('discovery', {
+    this.#channel = peerLinks.channel<FailureReport>('discovery', {
       onOpen: () => undefined,
-      onMessage: (_peer, backend) => onFailure(backend),
+      onMessage: (_peer, failure) => onFailure(failure),
       onClose: () => undefined,
     });
   }
@@ -45,21 +49,27 @@ export class FailureReports {
   }
 
   noteAttempt({ outcome = '', pool = '', backend = '' }: AccessRecord): void {
-    if (BROKEN_CONNECTIONS.has(outcome)) this.report({ pool, id: backend });
+    const isRefused = REFUSED_OUTCOMES.has(outcome);
+    if (isRefused || outcome === 'upstream-reset') this.#report({ pool, id: backend, isRefused });
   }
 
-  report(backend: BackendKey): void {
-    const key = backendKey(backend.pool, backend.id);
+  noteCheck(backend: BackendKey, code = ''): void {
+    this.#report({ ...backend, isRefused: REFUSED_CODES.has(code) });
+  }
+
+  #report(failure: FailureReport): void {
+    const key = backendKey(failure.pool, failure.id);
     const leader = this.#leader;
     if (this.#host.state.backends.get(key)?.discovered === undefined || leader === null) return;
     if (performance.now() - this.#sinceMs >= FAILURE_LOOKUP_PAUSE_MS) {
       this.#sinceMs = performance.now();
       this.#reported.clear();
     }
-    if (this.#reported.has(key)) return;
-    this.#reported.add(key);
-    if (leader === this.#host.nodeId) this.#onFailure(backend);
-    else this.#channel.send(leader, backend);
+    const kind = `${key} ${failure.isRefused}`;
+    if (this.#reported.has(kind)) return;
+    this.#reported.add(kind);
+    if (leader === this.#host.nodeId) this.#onFailure(failure);
+    else this.#channel.send(leader, failure);
   }
 
   close(): void {

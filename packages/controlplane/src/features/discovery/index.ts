@@ -21,9 +21,9 @@ export const discovery: Feature = ({ api, gate, log, peerLinks, publisher }) => 
     const store = new DnsStore(host, log);
     const load = () => Promise.resolve(provider);
     const runner = new ProviderRunner({ name: 'dns', scope: 'leader', load, store, host, log });
-    const reports = new FailureReports(host, peerLinks, (backend) => provider.noteFailure(backend));
+    const reports = new FailureReports(host, peerLinks, (failure) => provider.noteFailure(failure));
     publisher.subscribe({ onFailure: (line) => reports.noteAttempt(line) });
-    member.service('failedChecks').on('failure', (pool, id) => reports.report({ pool, id }));
+    member.service('failedChecks').on('failure', (pool, id, code) => reports.noteCheck({ pool, id }, code));
     const run = (): void => {
       runner.start();
       provider.poll();

@@ -158,7 +158,7 @@ it.each([
 
 it('removes an address that has failed with the first answer that lacks it, unless one has confirmed it', () => {
   const backends = new KnownBackends([item(1), item(2), item(3)]);
-  for (const last of [2, 3]) backends.noteFailed(item(last).address, 'once');
+  for (const last of [2, 3]) backends.noteFailed(item(last).address, { isRefused: true });
   expect(backends.applyAnswer(answerOf(item(1), item(2)), 0, LIMITS).items).toEqual([item(1), item(2)]);
   expect(backends.applyAnswer(answerOf(item(1)), 1, LIMITS).items).toEqual([item(1), item(2)]);
 });
@@ -167,17 +167,18 @@ it('does not take addresses that alternate between servers that have stopped for
   const backends = new KnownBackends([privateItem(1), privateItem(2)]);
   const apply = (nowMs: number, ...lasts: number[]) =>
     backends.applyAnswer(answerOf(...lasts.map(privateItem)), nowMs, LIMITS).items;
-  backends.noteFailed(privateItem(2).address, 'once');
+  backends.noteFailed(privateItem(2).address, { isRefused: true });
   apply(0, 1, 3);
-  backends.noteFailed(privateItem(3).address, 'once');
+  backends.noteFailed(privateItem(3).address, { isRefused: true });
   apply(9_000, 1, 2);
   expect([18_000, 18_250, 18_500].map((nowMs) => apply(nowMs, 1).length)).toEqual([2, 2, 1]);
 });
 
-it('makes an address that was down a backup until DNS confirms it', () => {
-  const backends = new KnownBackends([item(1), item(2)]);
-  backends.noteFailed(item(1).address, 'once');
-  backends.noteFailed(item(2).address, 'down');
-  expect(backends.items).toEqual([item(1), item(2, 65_535)]);
-  expect(backends.applyAnswer(answerOf(item(1), item(2)), 0, LIMITS).items).toEqual([item(1), item(2)]);
+it('without an answer, drops only a private address that has refused connections and is down', () => {
+  const backends = new KnownBackends([...[1, 2, 3].map(privateItem), item(4)]);
+  for (const { address } of [privateItem(1), privateItem(3), item(4)])
+    backends.noteFailed(address, { isRefused: true });
+  for (const { address } of [privateItem(2), privateItem(3), item(4)]) backends.noteFailed(address, { isDown: true });
+  backends.dropStopped();
+  expect(backends.items).toEqual([privateItem(1), privateItem(2), item(4)]);
 });

@@ -9,11 +9,12 @@ import type { Answer, AnswerItem, Unresolved } from './lookup.ts';
 import { isReusable } from './reuse.ts';
 import type { DiscoveredItem } from './state/commands.ts';
 
-/** The last priority of SRV records, which makes a backend a backup. */
-const UNCONFIRMED_PRIORITY = 65_535;
-
-/** Whether a single connection has failed, or a node's checks have found the backend down. */
-type Failure = 'once' | 'down';
+interface Failure {
+  /** True if nothing has accepted a connection to the address. */
+  readonly isRefused?: boolean;
+  /** True if the cluster's checks have found the backend down. */
+  readonly isDown?: boolean;
+}
 
 interface Known {
   item: DiscoveredItem;
@@ -63,7 +64,21 @@ export class KnownBackends {
   }
 
   noteFailed(address: string, failure: Failure): void {
-    if (this.#known.has(address) && this.#failed.get(address) !== 'down') this.#failed.set(address, failure);
+    const { isRefused, isDown } = this.#failed.get(address) ?? {};
+    if (this.#known.has(address))
+      this.#failed.set(address, {
+        isRefused: isRefused === true || failure.isRefused === true,
+        isDown: isDown === true || failure.isDown === true,
+      });
+  }
+
+  /** Takes a failed lookup. The private address of a server that has stopped may have a new owner, so it waits for an answer. */
+  dropStopped(): void {
+    for (const [address, { isRefused, isDown }] of this.#failed)
+      if (isRefused === true && isDown === true && isReusable(address)) {
+        this.#known.delete(address);
+        this.#failed.delete(address);
+      }
   }
 
   /** Takes an answer that the name has no addresses. A registry that has lost its data gives it too, so the others stay. */
@@ -109,14 +124,8 @@ export class KnownBackends {
     return { items: this.items, ignoredCount: ignored.length };
   }
 
-  /**
-   * An address that was down may have a new owner, so it is a backup until DNS confirms it. Removing it would end the
-   * site if its servers restart during an outage of DNS.
-   */
   get items(): DiscoveredItem[] {
-    return [...this.#known.values()].map(({ item }) =>
-      this.#failed.get(item.address) === 'down' ? { ...item, priority: UNCONFIRMED_PRIORITY } : item,
-    );
+    return [...this.#known.values()].map(({ item }) => item);
   }
 
   /**

@@ -35,7 +35,7 @@ export { probeConnection } from './connection-check.ts';
 export { Overlay } from './overlay.ts';
 
 /** Emits each failed probe of this node, and each backend that it ejects because requests fail. */
-type FailedChecks = EventEmitter<{ failure: [pool: string, id: string] }>;
+type FailedChecks = EventEmitter<{ failure: [pool: string, id: string, code?: string] }>;
 
 declare module '../../node/member-hooks.ts' {
   interface MemberServices {
@@ -64,7 +64,7 @@ export function healthWith(node: NodeServices, runProbe: typeof probe): ReturnTy
     ...previousHealth(() => attached?.host),
     // A later feature provides the conditions, and simulations run without it.
     sinceResponseMs: (pool, id) => attached?.optionalService('conditions')?.of(pool, id)?.sinceResponseMs,
-    onFailure: (pool, id) => failedChecks?.emit('failure', pool, id),
+    onFailure: (pool, id, code) => failedChecks?.emit('failure', pool, id, code),
     ...probeReports(node),
   });
   return {

@@ -28,7 +28,7 @@ export interface ProberOptions {
   readonly onRecovery?: (opinion: Opinion) => void;
   readonly onProbe?: (pool: string, seconds: number) => void;
   /** Called for each failed probe, even if it changes no opinion. */
-  readonly onFailure?: (pool: string, backend: string) => void;
+  readonly onFailure?: (pool: string, backend: string, code: string) => void;
   /** Called at most once a minute while probes are skipped because this node cannot open sockets. */
   readonly onShortage?: (detail: string) => void;
   /** Called when a pool has no backends left to probe. */
@@ -249,7 +249,7 @@ export class Prober {
         this.#recordResult(entry, result, code);
         const pool = this.#pools.get(entry.target.pool)?.values() ?? [];
         if (!UNREACHABLE_CODES.has(code ?? '')) rememberRole(entry, pool, probed.ok, code);
-        if (!result.ok) this.#options.onFailure?.(entry.target.pool, entry.target.backend);
+        if (!result.ok) this.#options.onFailure?.(entry.target.pool, entry.target.backend, code ?? '');
         return;
       }
       this.#restart(entry);

@@ -67,7 +67,7 @@ export const DiscoverSchema = closed(
         minimum: 0,
         maximum: DURATION_MAX_MS,
         description:
-          'A backend is removed once its address has been missing for this long and from three answers. With 0, or if a connection or check has failed, one answer is enough. With the default, a private address needs only the three answers.',
+          'A backend is removed once its address has been missing for this long and from three answers. With 0, or if it has refused a connection or failed its checks, one answer is enough. With the default, a private address needs only the three answers.',
       }),
       REMOVE_AFTER_DEFAULT_MS,
     ),
