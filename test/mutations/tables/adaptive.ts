@@ -83,7 +83,7 @@ const QUEUE = [
   rule(
     'holds requests without a backlog',
     'adaptive/adaptive-request',
-    without('!pool.hasBacklog || pool.usageRatio <= FLOOR_RATIO || '),
+    without('!pool.hasBacklog || this.#isBelowFloor || '),
     queue('holds no request'),
   ),
   rule(

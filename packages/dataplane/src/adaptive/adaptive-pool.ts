@@ -136,17 +136,24 @@ export class AdaptivePool implements AvoidanceHost {
 
   /** A surge may end before any client gives up, but a backend that is out of service takes longer to return. */
   get #isLasting(): boolean {
-    return this.timeoutMs < Infinity || this.#backendsCount < this.pool.backends.length;
+    if (this.timeoutMs < Infinity) return true;
+    // A backup that waits is not out of service.
+    const priorities = this.pool.backends.map(({ spec }) => spec.priority);
+    const first = priorities.reduce((a, b) => Math.min(a, b), Infinity);
+    return this.#backendsCount < priorities.filter((priority) => priority === first).length;
   }
 
   /** The usage of each backend as a multiple of the normal one, so the loss of a backend raises it too. It is 0 until that is known. */
   get usageRatio(): number {
+    return this.usageRatioWith(0);
+  }
+
+  usageRatioWith(addedMs: number): number {
     const { table, cell, nowMs } = this;
     const normalForMs = normalWorkOf(table, cell + POOL.unitFlow);
     if (normalForMs < USAGE_PERIOD_MS * this.#backendsCount) return 0;
-    return (
-      usageOf(table, cell, nowMs) / USAGE_PERIOD_MS / this.#backendsCount / (normalWorkOf(table, cell) / normalForMs)
-    );
+    const usage = (usageOf(table, cell, nowMs) + addedMs) / USAGE_PERIOD_MS / this.#backendsCount;
+    return usage / (normalWorkOf(table, cell) / normalForMs);
   }
 
   get #backendsCount(): number {

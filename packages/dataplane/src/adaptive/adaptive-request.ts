@@ -89,9 +89,15 @@ export class AdaptiveRequest extends ObservedRequest implements Steering {
   /** Why the limits of the backends apply to this request, or null if they do not. */
   get #limitReason(): QueueReason | null {
     const { pool } = this;
-    if (!pool.hasBacklog || pool.usageRatio <= FLOOR_RATIO || !this.needsWorker || !this.#mayWait) return null;
+    if (!pool.hasBacklog || this.#isBelowFloor || !this.needsWorker || !this.#mayWait) return null;
     if (!pool.hasBacklogGrown && !this.isFlood) return null;
     return this.share.isClientHeavy ? 'heavy-client' : 'overload';
+  }
+
+  /** Each request raises the usage by a step, which is large on a quiet node. The floor is for the middle of that step. */
+  get #isBelowFloor(): boolean {
+    const { usualMs } = this;
+    return this.pool.usageRatioWith(usualMs === Infinity ? 0 : usualMs / 2) <= FLOOR_RATIO;
   }
 
   get #isClassHeld(): boolean {
