@@ -140,7 +140,7 @@ it.runIf(hasBrowser)('shows discovered backends in the dashboard and changes the
 it('drops the only address of a name when a request to it is refused on a follower, between two lookups', async () => {
   const [port = 0] = await freePorts(1);
   const instance = createServer((_request, response) => response.end('shop'));
-  onTestFinished(() => void instance.close().closeAllConnections());
+  onTestFinished(() => instance.close().closeAllConnections());
   await once(instance.listen(port, '127.0.0.1'), 'listening');
   server.set('shop.test', { a: ['127.0.0.1'], ttlS: 600 });
   const discover = { name: 'shop.test', port, servers: [server.address], refreshMinMs: 600_000, refreshMaxMs: 600_000 };

@@ -31,7 +31,7 @@ export interface Result {
   readonly tallies: Record<string, Tally>;
   /** The lost requests, as a percentage of those that were sent during the incident. */
   readonly lostPercent: number;
-  /** The requests that have reached a second server, and those that have left the server of their session. */
+  /** The requests that have reached a second server, and those that have left the server of their session although it was up. */
   readonly repeatedCount: number;
   readonly movedCount: number;
   /** The requests that each server has received. */
@@ -241,7 +241,8 @@ class Simulation {
       send: (slot: number, respond: (status: number) => void) => {
         this.#counts[(lastSlot = slot)]!++;
         if (++sentCount > 1) this.#totals.repeatedCount++;
-        if (hasSession && slot !== client.slot) this.#totals.movedCount++;
+        const mustMove = this.#incident.isDown === true && client.slot === 0;
+        if (hasSession && slot !== client.slot && !mustMove) this.#totals.movedCount++;
         this.#servers[slot]?.serve(demand, respond);
       },
       done(status: number) {
