@@ -127,17 +127,20 @@ class Scenario {
       tls: { certificates: ['fallback'] },
       routes,
     };
-    const { kept } = this.log.applyCluster({
-      listeners: [
-        { name: this.#pick(['http', 'web']), port: 80, protocol: 'http', routes },
-        ...(hasTls ? [secure] : []),
-      ],
-      pools: [
-        { name: 'shared', backends: [`127.0.0.1:${this.#pick([90, 91])}`] },
-        ...(hasLegacy ? [{ name: 'old', backends: [{ id: 'b1', address: '127.0.0.1:5000' }] }] : []),
-      ],
-      certificates: hasTls ? [{ name: 'fallback', ...(await certificateFor(['fallback.test'])) }] : [],
-    });
+    const { kept } = this.log.applyCluster(
+      {
+        listeners: [
+          { name: this.#pick(['http', 'web']), port: 80, protocol: 'http', routes },
+          ...(hasTls ? [secure] : []),
+        ],
+        pools: [
+          { name: 'shared', backends: [`127.0.0.1:${this.#pick([90, 91])}`] },
+          ...(hasLegacy ? [{ name: 'old', backends: [{ id: 'b1', address: '127.0.0.1:5000' }] }] : []),
+        ],
+        certificates: hasTls ? [{ name: 'fallback', ...(await certificateFor(['fallback.test'])) }] : [],
+      },
+      '*',
+    );
     if (kept.some((path) => path.startsWith('listeners.'))) this.#seen.add('kept a listener');
     if (kept.some((path) => path.startsWith('apps.'))) this.#seen.add('kept an app');
     return [...PLAIN_SITES, ...(hasLegacy ? ['legacy.test'] : [])];
@@ -146,7 +149,12 @@ class Scenario {
   async apply(app: string, before: ReadonlyMap<string, Answer>): Promise<void> {
     const file = await this.#fileOf(app);
     const edits = this.#pick([undefined, 'merge', 'overwrite'] as const);
-    const options: AppLogOptions = { author: app, takeOver: this.#chance(0.7), ...(edits && { edits }) };
+    const options: AppLogOptions = {
+      author: app,
+      takeOver: this.#chance(0.7),
+      changeApps: 'wild',
+      ...(edits && { edits }),
+    };
     const old = Object.entries(answersFor(before, HOSTS[app]!));
     this.steps.push(
       `  ${JSON.stringify([file, options], (key, value: unknown) => (key.endsWith('Pem') ? undefined : value))}`,
@@ -223,7 +231,9 @@ class Scenario {
     this.steps.push(`  ${JSON.stringify(change, (key, value: unknown) => (key.endsWith('Pem') ? undefined : value))}`);
     const { revision } = this.log.state.meta;
     const before = answersOf(this.log);
-    const applied = this.#attempt(() => this.log.apply({ ...file, ...change }, { takeOver: true, edits: 'overwrite' }));
+    const applied = this.#attempt(() =>
+      this.log.apply({ ...file, ...change }, { takeOver: true, edits: 'overwrite', changeApps: 'wild' }),
+    );
     if (applied === null) return;
     expect('hosts' in change, 'got the host of another app').toBe(false);
     const others = ALL_HOSTS.filter((name) => !HOSTS[app]!.includes(name));
@@ -258,7 +268,7 @@ class Scenario {
   /** Changes an app under a guard, which stays open until the next turn of its author. */
   async guard(app: string, before: ReadonlyMap<string, Answer>): Promise<void> {
     const [view, file] = [this.#viewOf(app), await this.#fileOf(app)];
-    const options = { guard: GUARD, takeOver: true, edits: 'overwrite' } as const;
+    const options = { guard: GUARD, takeOver: true, changeApps: 'wild', edits: 'overwrite' } as const;
     const isDeletion = view !== null && this.#chance(0.3);
     const changed = this.#attempt(() => (isDeletion ? this.log.delete(app, options) : this.log.apply(file, options)));
     if (changed === null || !this.log.state.guardedChanges.has(String(changed.revision))) return;
@@ -333,7 +343,10 @@ class Scenario {
       if (warnings.some(({ message }) => message.includes('default.test')))
         this.#seen.add('kept the default certificate');
       expect(answersFor(answersOf(log), touched)).toEqual({});
-    } else if (this.#attempt(() => log.rollBack(app, undefined, { edits: 'overwrite', takeOver: true })) !== null)
+    } else if (
+      this.#attempt(() => log.rollBack(app, undefined, { edits: 'overwrite', takeOver: true, changeApps: 'wild' })) !==
+      null
+    )
       this.#seen.add(exists ? 'rollback' : 'rollback of a deletion');
     const others = ALL_HOSTS.filter((host) => !touched.includes(host));
     expect(answersFor(answersOf(log), others)).toEqual(answersFor(before, others));
@@ -360,7 +373,7 @@ class Scenario {
 
 test('changes one site without changing the answers of any other, and makes an app equal to its file', async () => {
   const seen = new Set<string>();
-  for (const seed of seeds({ few: 3, many: 400, kept: [3, 9, 20, 52, 75, 98, 182, 806_307_706, 991_069_204] })) {
+  for (const seed of seeds({ few: 3, many: 400, kept: [3, 9, 15, 20, 52, 75, 98, 182, 806_307_706, 991_069_204] })) {
     const scenario = new Scenario(seed, seen);
     try {
       await scenario.applyCluster();

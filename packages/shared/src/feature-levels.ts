@@ -238,7 +238,7 @@ export const FEATURE_LEVELS = [
       adaptivePools: 'Pools can be adaptive, and a backend that serves requests stays up although its checks time out.',
     },
     shims: [],
-    fallbacks: [],
+    fallbacks: ['cli/src/apps/serving.ts'],
   },
   {
     level: 10,
@@ -248,6 +248,7 @@ export const FEATURE_LEVELS = [
       labelCheckHosts: "The health check from a container's labels names the host of its site.",
       recoveryLag: 'Observations have `isRecovering`, and a node that is late to see a recovery has not lost the pool.',
       holderChains: 'The lease of an address lists all previous holders that still have connections.',
+      appGate: 'Writes of single resources have `ifApps`, and the settings have `acme`.',
       discoveryFailures: 'Nodes tell the leader about each failed connection to a backend from DNS.',
     },
     shims: [],

@@ -54,6 +54,7 @@ export const PROBLEM_CODES = [
   'backend-starting',
   'change-unconfirmed',
   'upgrade-held',
+  'host-taken',
 ] as const;
 
 export type ProblemCode = (typeof PROBLEM_CODES)[number];

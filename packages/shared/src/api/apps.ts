@@ -64,10 +64,13 @@ const AppOutcomeSchema = object({
   ),
   conflicts: strings('The paths that both an edit and the file have changed. If there are any, `edits=merge` fails.'),
   takesOver: strings(
-    'What belongs to no app and gets replaced, so a write needs `takeOver`: hosts, or items such as `pool api`.',
+    'What the app takes from something that is no app, so a write needs `takeOver`: hosts, or items such as `pool api`.',
   ),
   deferredRedirects: strings(
     'The hosts that HTTP keeps serving until their certificate is issued. Repeating the request then adds the redirect.',
+  ),
+  interimCertificates: optional(
+    strings('The certificates that stay until their successors are issued. Repeating the request then removes them.'),
   ),
 });
 
@@ -106,6 +109,9 @@ export const APP_RESPONSES = {
   'GET /v1/apps': listOf(AppSummarySchema),
   'POST /v1/apps': writeOrDryRun,
   'GET /v1/apps/:name': AppDetailSchema,
+  'GET /v1/apps/:name/visits': listOf(
+    object({ host: string(), obstacle: nullable(string(), 'Null if this node has seen that clients reach the app.') }),
+  ),
   'PUT /v1/apps/:name': writeOrDryRun,
   'DELETE /v1/apps/:name': writeOrDryRun,
   'POST /v1/apps/:name/rollback': writeOrDryRun,

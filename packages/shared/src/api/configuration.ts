@@ -59,6 +59,15 @@ export const CompleteSecretSchema = Type.Unsafe<Owned<SecretConfig>>(owned(Secre
 
 export const detail = object({ path: string('For example `pools[0].backends[2].address`.'), message: string() });
 
+const AffectedAppSchema = object({
+  name: string(),
+  effects: strings('What changes for its visitors. Only the first few are listed.'),
+  needsDecision: boolean('In a dry run: the write is refused unless `changeApps` lists the app.'),
+});
+export type AffectedApp = Static<typeof AffectedAppSchema>;
+
+const affectedApps = optional(array(AffectedAppSchema, 'Present if this changes apps that it does not name.'));
+
 export const WriteSchema = object({
   revision: integer('Revision of the configuration after the write.'),
   changed: boolean(),
@@ -73,6 +82,7 @@ export const WriteSchema = object({
     array(detail, 'Present if the change hides a route, or takes an access filter from requests.'),
   ),
   guarded: optional(boolean('Present if a guard watches the change: see `GET /v1/guards/{revision}`.')),
+  affectedApps,
 });
 
 export const ChangeSchema = object({
@@ -106,6 +116,7 @@ export const DryRunSchema = object({
   summary: string(),
   warnings: array(detail),
   diff: DiffSchema,
+  affectedApps,
   kept: optional(strings('Only with `keep`: paths that keep their current value although the document differs.')),
   doubtful: optional(
     strings('Those of `kept` that another document has set, so this one may be meant to revert them.'),

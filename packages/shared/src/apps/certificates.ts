@@ -5,7 +5,7 @@ import { isAddress, isForHost, isPublicName } from './hosts.ts';
 import { PlacementError } from './placement-error.ts';
 import type { App } from './schema.ts';
 
-export interface CertificateContext extends Pick<Document, 'listeners' | 'certificates'> {
+export interface CertificateContext extends Pick<Document, 'listeners' | 'certificates' | 'settings'> {
   readonly nowMs: number;
   /** False for a certificate that its owner can remove at any time, such as that of another app. */
   readonly mayShare: (certificate: Certificate) => boolean;
@@ -50,10 +50,11 @@ function currentCertificate(shared: readonly Certificate[], host: string, { list
   return current === undefined ? using() : using(current);
 }
 
-function newOrder(app: App, host: string, { certificates, orderSettings }: CertificateContext): CertificateChoice {
+function newOrder(app: App, host: string, context: CertificateContext): CertificateChoice {
+  const { certificates, orderSettings } = context;
   const settings = app.acme ?? orderSettings;
   if (isAddress(host)) throw new PlacementError('acme-for-address', `needs a host name, but ${host} is an address`);
-  const acme: Acme = { ...sharedAccount(certificates, settings?.directory), domains: [host] };
+  const acme: Acme = { ...defaultAccount(app, context, settings?.directory), domains: [host] };
   if (!isPublicName(host) && isLetsEncrypt(settings?.directory ?? acme.directory))
     throw new PlacementError('private-name', `no public CA issues certificates for ${host}`);
   const name = freeName(host, namesOf([...certificates, ...(app.certificates ?? [])]));
@@ -71,15 +72,28 @@ function named(certificates: readonly Certificate[], name: string): Certificate 
 }
 
 /**
- * A further site uses the CA and contact of the existing ones, so that a forgotten setting does not send an internal name
- * to a public CA.
+ * Without the setting `acme`, a further site uses the CA of the cluster's own certificates, so that a forgotten setting does not
+ * send an internal name to a public CA. The next choice is the app's own CA. That of another app is never used.
  */
-function sharedAccount(certificates: readonly Certificate[], wanted: string | undefined): Omit<Acme, 'domains'> {
-  const all = certificates.flatMap(({ acme }) => acme ?? []);
-  if (wanted === undefined && new Set(all.map(({ directory }) => directory)).size > 1)
-    throw new PlacementError('several-cas', 'the certificates of this cluster have different CAs');
-  const model = all.find(({ directory }) => wanted === undefined || directory === wanted) ?? {};
-  return Object.fromEntries(Object.entries(model).filter(([key]) => ['directory', 'ca', 'email', 'eab'].includes(key)));
+function defaultAccount(
+  { hosts }: App,
+  context: CertificateContext,
+  wanted: string | undefined,
+): Omit<Acme, 'domains'> {
+  const orders = context.certificates.filter(context.mayShare).flatMap(({ acme }) => acme ?? []);
+  const { own = [], others = [] } = Object.groupBy(orders, ({ domains }) =>
+    domains.every((domain) => hosts.includes(domain)) ? 'own' : 'others',
+  );
+  const candidates = [[context.settings?.acme ?? []].flat(), others, own]
+    .map((all) => all.filter(({ directory }) => wanted === undefined || directory === wanted))
+    .find((all) => all.length > 0);
+  if (new Set(candidates?.map(({ directory }) => directory)).size > 1)
+    throw new PlacementError(
+      'several-cas',
+      'the certificates of this cluster have different CAs, and settings.acme is not set',
+    );
+  const fields = Object.entries(candidates?.[0] ?? {});
+  return Object.fromEntries(fields.filter(([key]) => ['directory', 'ca', 'email', 'eab'].includes(key)));
 }
 
 function withOrder(certificate: Certificate, host: string, settings: App['acme']): CertificateChoice {

@@ -77,6 +77,7 @@ export interface Document {
   readonly certificates: readonly Certificate[];
   /** The first release has no steering. */
   readonly steering?: { readonly addresses: readonly { readonly name: string; readonly address: string }[] };
+  readonly settings?: { readonly acme?: Omit<Acme, 'domains'> };
 }
 
 /** Leaves room for a suffix within the 63 characters of a name. */

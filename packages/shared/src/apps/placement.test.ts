@@ -32,11 +32,11 @@ it('orders a certificate for each public host of an app, and serves its private 
   ]);
 });
 
-it('uses a presented certificate only if it may be shared, and otherwise orders from the same CA', () => {
+it('uses a presented certificate only if it may be shared, and otherwise takes nothing from it', () => {
   const cluster = { listeners: [secure], certificates: [wildcard] };
   expect(place({}, cluster)).toMatchObject({ ordered: [], hosts: [{ certificates: ['all'] }] });
   expect(place({}, { ...cluster, mayShare: () => false }).ordered).toEqual([
-    { name: 'shop-example-com', acme: { domains: ['shop.example.com'], directory: DIRECTORY } },
+    { name: 'shop-example-com', acme: { domains: ['shop.example.com'] } },
   ]);
 });
 

@@ -53,7 +53,8 @@ function replaceInListeners(listeners: readonly Listener[], before: Resources, a
     const isOwn = listener.name === before.ownListener || listener.name === after.ownListener;
     if (isOwn && part !== undefined) return [{ ...part, routes }];
     if (isOwn && routes.length === 0) return [];
-    const tls = listener.tls && withCertificates(listener.tls, goneCertificates, part);
+    const current = listener.tls ?? part?.tls;
+    const tls = current ? withCertificates(current, goneCertificates, part) : listener.tls;
     return [
       routes === listener.routes && tls === listener.tls ? listener : { ...listener, ...(tls && { tls }), routes },
     ];
@@ -64,8 +65,10 @@ type Tls = NonNullable<Listener['tls']>;
 
 /** New certificates go to the end, because the first one is the default for all sites. */
 function withCertificates(tls: Tls, gone: readonly string[], part: Listener | undefined): Tls {
-  const missing = (part?.tls?.certificates ?? []).filter((name) => !tls.certificates.includes(name));
-  const staying = tls.certificates.filter((name) => !gone.includes(name));
-  if (missing.length === 0 && staying.length === tls.certificates.length) return tls;
+  // The file of a cluster lists none if all certificates belong to apps.
+  const { certificates = [] } = tls as Partial<Tls>;
+  const missing = (part?.tls?.certificates ?? []).filter((name) => !certificates.includes(name));
+  const staying = certificates.filter((name) => !gone.includes(name));
+  if (missing.length === 0 && staying.length === certificates.length) return tls;
   return { ...tls, certificates: [...staying, ...missing] };
 }

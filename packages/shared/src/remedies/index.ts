@@ -43,6 +43,7 @@ const MISPLACED: readonly (readonly [path: RegExp, text: string])[] = [
   [/\bfilters\[\d+\]\.(match|if|conditions?)$/, 'the conditions of a filter are in when'],
   [/\bfilters\[\d+\]\.(host|path(Prefix|Regex|Suffix)?|methods?|clientIp|not)$/, 'put conditions in when'],
   [/(^|\broutes\[\d+\]\.)(when|if|conditions?)$/, 'the conditions of a route are in match'],
+  [/\broutes\[\d+\]\.backends$/, 'put the backends into an item of pools, and write its name in pool'],
 ];
 
 const RULES: readonly Rule[] = [

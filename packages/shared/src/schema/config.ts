@@ -3,7 +3,7 @@
  * description of everything that users configure.
  */
 import Type from 'typebox';
-import { AcmeSchema } from './certificates/acme.ts';
+import { AcmeSchema, DefaultAcmeSchema } from './certificates/acme.ts';
 import { DefaultGuardSchema } from './guard.ts';
 import {
   closed,
@@ -119,6 +119,7 @@ export const SettingsSchema = closed(
     ),
     notify: sparse(9, WebhooksSchema),
     mutedProblems: sparse(9, MutedProblemsSchema),
+    acme: sparse(10, DefaultAcmeSchema),
   },
   'Settings that apply to the whole cluster.',
 );

@@ -18,7 +18,7 @@ import {
   STORED_SECRETS_TOTAL_MAX_CHARS,
 } from './limits.ts';
 import { type RelationContext } from './language/relation-context.ts';
-import { acmeWarnings, answerableChallenges, checkAcme } from './certificates/relations-acme.ts';
+import { acmeWarnings, answerableChallenges, checkAcme, checkAcmeAccount } from './certificates/relations-acme.ts';
 import { checkDns } from './steering/relations-dns.ts';
 import { checkEngines } from './steering/relations-engine.ts';
 import { checkListener } from './listeners/relations.ts';
@@ -55,7 +55,9 @@ export function checkRelations(
   checkSocketUses(config, context);
   checkCertificateItems(config, context);
   checkSecrets(config, errors);
-  if (!errors.has('settings')) checkWebhooks(config, context);
+  if (errors.has('settings')) return;
+  checkWebhooks(config, context);
+  if (config.settings.acme !== undefined) checkAcmeAccount(config.settings.acme, 'settings', context);
 }
 
 function checkWebhooks({ settings }: Config, { secrets, errors }: RelationContext): void {

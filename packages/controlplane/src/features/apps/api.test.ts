@@ -101,12 +101,12 @@ it('accepts different apps at once through two nodes, although all of them creat
 it('never mixes simultaneous versions of one app, and gives a host to only one of two apps', async () => {
   const version = (at: number) => appOf('race', { hosts: [`v${at}.test`], backends: [`127.0.0.1:${10 + at}`] });
   const via = (at: number) => ({ via: at % 2 ? node! : other!, headers: { 'idempotency-key': `version-${at}` } });
-  await Promise.all([0, 1, 2, 3].map((at) => succeed('PUT /v1/apps/race', version(at), via(at))));
+  await Promise.all([0, 1, 2, 3].map((at) => succeed('PUT /v1/apps/race?changeApps=race', version(at), via(at))));
   const { app, edits, versions } = await succeed('GET /v1/apps/race');
   expect([edits, versions.length]).toEqual([[], 4]);
   expect((await succeed('GET /v1/listeners/http')).routes).toMatchObject([{ match: { host: app.hosts[0] } }]);
   for (const at of [0, 1, 2, 3])
-    expect(await succeed('PUT /v1/apps/race', version(at), via(at))).toMatchObject({ replayed: true });
+    expect(await succeed('PUT /v1/apps/race?changeApps=race', version(at), via(at))).toMatchObject({ replayed: true });
   const rivals = [node!, other!].map((each, at) =>
     call(`PUT /v1/apps/r${at}`, appOf(`r${at}`, { hosts: ['one.test'] }), { via: each }),
   );
@@ -157,7 +157,7 @@ it('starts and ends maintenance, and checks its page', async () => {
   expect(await succeed('DELETE /v1/apps/shop/maintenance')).toMatchObject({ changed: false });
 });
 
-it('keeps apps in a whole document only with keep=apps, and reports errors at their original positions', async () => {
+it('keeps apps in a whole document unless a program replaces it on purpose, and reports errors at their original positions', async () => {
   await succeed('PUT /v1/apps/shop', appOf('shop', withTls()));
   const documentWith = (route: object) => ({
     listeners: [{ name: 'web', port: httpPort, protocol: 'http', routes: [route] }],
@@ -175,8 +175,26 @@ it('keeps apps in a whole document only with keep=apps, and reports errors at th
   await succeed('PUT /v1/config?keep=apps', document);
   expect(await succeed('PUT /v1/config?keep=apps,states', document)).toMatchObject({ changed: false });
   expect((await succeed('GET /v1/apps')).items).toMatchObject([{ name: 'shop', isEdited: false }]);
-  await succeed('PUT /v1/config', document);
+  // The command of older versions sends these.
+  await succeed('PUT /v1/config?keep=states', document);
+  await succeed('PUT /v1/config', JSON.stringify(document), { headers: { 'content-type': 'application/yaml' } });
+  const { revision } = await succeed('GET /v1/apps');
+  await succeed('PUT /v1/config', document, { headers: { 'if-match': `"${revision}"`, accept: 'application/json' } });
+  expect((await succeed('PUT /v1/config', document)).affectedApps).toMatchObject([{ name: 'shop' }]);
   expect((await succeed('GET /v1/apps')).items).toEqual([]);
+});
+
+it('lets no write through one node change an app that is created through another at the same time', async () => {
+  const listener = { name: 'http', port: httpPort, protocol: 'http', routes: [] };
+  for (const key of ['a', 'b', 'c', 'd', 'e', 'f']) {
+    await succeed('PUT /v1/config', { listeners: [listener] });
+    const write = () =>
+      call('PUT /v1/listeners/http', { ...listener, maxConnections: 9 }, { headers: { 'idempotency-key': key } });
+    const [, { status }] = await Promise.all([succeed('PUT /v1/apps/shop', appOf('shop'), { via: other! }), write()]);
+    expect([200, 409]).toContain(status);
+    expect(await succeed('GET /v1/apps/shop')).toMatchObject({ isEdited: false });
+    expect((await write()).status).toBe(status);
+  }
 });
 
 it('validates the configuration of a directory after its apps are placed, and applies both in one revision', async () => {

@@ -4,6 +4,7 @@ import { certificateFacts } from '@flotilla/shared/runtime';
 import { acmeDomains } from '@flotilla/shared/schema';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import { ownerOf, servedCertificate } from '../configuration/state/index.ts';
+import { keyOf } from './state/rows.ts';
 
 const namesByRow = new WeakMap<object, readonly string[]>();
 const positionsByList = new WeakMap<object, ReadonlyMap<string, number>>();
@@ -38,8 +39,8 @@ interface Index {
   readonly digest: string;
   /** The certificates that have each server name. */
   readonly byServerName: ReadonlyMap<string, readonly string[]>;
-  /** The first certificate of each ACME directory. */
-  readonly byDirectory: ReadonlyMap<string, string>;
+  /** The certificates of each ACME directory. */
+  readonly byDirectory: ReadonlyMap<string, readonly string[]>;
 }
 
 function indexOf(state: ReadonlyState): Index {
@@ -47,17 +48,21 @@ function indexOf(state: ReadonlyState): Index {
   const digest = `${certificates.lo} ${certificates.hi}`;
   const known = indexes.get(certificates);
   if (known?.digest === digest) return known;
-  const index = { digest, byServerName: new Map<string, string[]>(), byDirectory: new Map<string, string>() };
+  const index = { digest, byServerName: new Map<string, string[]>(), byDirectory: new Map<string, string[]>() };
   for (const [name, row] of certificates.entries()) {
     for (const serverName of serverNames(row)) index.byServerName.getOrInsert(serverName, []).push(name);
-    if (row.acme && !index.byDirectory.has(row.acme.directory) && !ownerOf(state, { kind: 'certificate', name }))
-      index.byDirectory.set(row.acme.directory, name);
+    if (row.acme) index.byDirectory.getOrInsert(row.acme.directory, []).push(name);
   }
   indexes.set(certificates, index);
   return index;
 }
 
-export const acmeModels = (state: ReadonlyState): string[] => [...indexOf(state).byDirectory.values()];
+/** Returns one certificate for each CA that the cluster uses outside of apps and providers. */
+export function acmeModels(state: ReadonlyState): string[] {
+  const isShared = (name: string): boolean =>
+    !state.appClaims.has(keyOf('certificate', name)) && !ownerOf(state, { kind: 'certificate', name });
+  return [...indexOf(state).byDirectory.values()].flatMap((names) => names.find(isShared) ?? []);
+}
 
 export class CertificateChoice {
   readonly #state: ReadonlyState;

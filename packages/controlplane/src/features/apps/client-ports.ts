@@ -31,9 +31,13 @@ export function unpublishedWarnings(node: NodePorts, { port, protocol }: Listene
   return [{ path: `${protocol}Port`, message }];
 }
 
+/** Visitors end up on HTTPS if the host has it. */
+export const mainOrigin = (origins: readonly Origin[]): Origin | undefined =>
+  origins.find(({ listener }) => listener.protocol === 'https') ?? origins[0];
+
 /** Returns the URL of a host on this node, or null if it has no routes. */
 export function urlOf(node: NodePorts, origins: readonly Origin[]): string | null {
-  const origin = origins.find(({ listener }) => listener.protocol === 'https') ?? origins[0];
+  const origin = mainOrigin(origins);
   if (origin === undefined) return null;
   const { port, protocol } = origin.listener;
   return `${originName(origin.host, { protocol, port: clientPort(node, port) ?? port })}/`;

@@ -54,7 +54,7 @@ describe('operational values', () => {
 
   it('restores the certificate of an earlier host in a rollback', () => {
     log.apply(shop({ certificates: [first] }));
-    log.apply(shop({ hosts: ['other.test'], certificates: [other] }));
+    log.apply(shop({ hosts: ['other.test'], certificates: [other] }), { changeApps: 'shop' });
     log.rollBack('shop');
     expect(log.state.certificates.get('own')).toMatchObject(first);
   });
@@ -77,7 +77,7 @@ it.for([{}, { acme: ACME }])(
   'changes nothing if a file that has ordered certificates is applied again: %j',
   (fields) => {
     const file = appOf('shop', { hosts: ['shop.example.com', 'www.example.com'], ...fields });
-    log.apply(file);
+    log.apply(file, { changeApps: 'shop' });
     expect(log.apply(file)).toMatchObject({ changed: false, apps: [{ change: 'unchanged' }] });
   },
 );

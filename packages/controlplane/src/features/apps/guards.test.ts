@@ -25,7 +25,7 @@ const hosts = () => routesOf(log, 'https').map(({ match }) => match.host);
 
 it('restores a certificate, also as the default, after another app has added one', () => {
   log.apply(shop);
-  const change = log.apply(renamed, GUARD);
+  const change = log.apply(renamed, { ...GUARD, changeApps: 'shop' });
   log.apply(blog);
   abort(change);
   expect([presented(), log.describe('shop').isEdited]).toEqual([['shop', 'blog'], false]);

@@ -4,7 +4,7 @@ import { type ErrorDetail, FlotillaError, isObject } from '@flotilla/shared';
 import type { App } from '@flotilla/shared/apps';
 import { validateConfig } from '@flotilla/shared/schema';
 import { type Sealing, sealDraft } from '../../secrets/seal-draft.ts';
-import { canonicalConfig, findContentErrors, keepCurrentValues } from '../configuration/index.ts';
+import { canonicalConfig, findContentErrors, keepCurrentValues, secretReader } from '../configuration/index.ts';
 import type { NodePorts } from './client-ports.ts';
 import { joinPath } from './file-paths.ts';
 import { maintenanceFilter, type MaintenancePage } from './maintenance.ts';
@@ -23,9 +23,9 @@ const SLICE_MS = 20;
 
 const nameOf = ({ request }: Exchange): string => (request.params as { name: string }).name;
 
-function optionsOf({ request, node }: AppExchange): Options {
+function optionsOf({ context, request, node }: AppExchange): Options {
   const { edits, exact = false } = request.query as AppParameters;
-  return { ...(edits && { edits }), exact, node, nowMs: Date.now() };
+  return { ...(edits && { edits }), exact, node, nowMs: Date.now(), readSecret: secretReader(context.sealing.keyring) };
 }
 
 function sealed<T>(sealing: Sealing, document: T): T {

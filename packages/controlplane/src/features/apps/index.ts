@@ -1,12 +1,23 @@
 /**
  * Apps: sites that are applied as units, and own their routes, pools and certificates. README.md describes the design.
- * @dependsOn configuration, health
+ * @dependsOn configuration, health, providers
  */
 import type { Feature } from '../../node/feature.ts';
+import { findingOf } from '../../node/finding.ts';
 import { configContext } from '../configuration/index.ts';
+import { providedRivals, takenHosts } from './rivals.ts';
 import { appRoutes } from './routes.ts';
 
 export const apps: Feature = (services) => ({
   routes: (app) => appRoutes(app, configContext(services), services.settings),
   loadAppKeeper: async () => (await import('./keep-apps.ts')).keepApps,
+  loadAppGate: async () => (services.api.host().state.appClaims.size === 0 ? undefined : import('./gate.ts')),
+  clusterFindings: (state) => [
+    ...takenHosts(state),
+    ...findingOf(providedRivals(state), {
+      code: 'provider-failing',
+      subject: 'apps',
+      effect: 'A host is not served as one of its sources defines it.',
+    }),
+  ],
 });

@@ -1,6 +1,6 @@
-/** Puts the apps that a whole-cluster document does not mention back into it, with everything that they need. */
-import { type Config, type ErrorDetail, FlotillaError, isSame, KIND_OF, type StoredListener } from '@flotilla/shared';
-import { freeName, type Listener, namesOf, replaceRoutes, type Route, servesHttp, siteOf } from '@flotilla/shared/apps';
+/** Puts the hosts of apps that a whole-cluster document does not mention back into it, with everything that they need. */
+import { type Config, type ErrorDetail, isSame, KIND_OF, type StoredListener } from '@flotilla/shared';
+import { freeName, type Listener, replaceRoutes, type Route, servesHttp, siteOf } from '@flotilla/shared/apps';
 import { ListenerSchema, NEWEST_LEVEL, RouteSchema, validateConfig } from '@flotilla/shared/schema';
 import { omitDefaults } from '@flotilla/shared/yaml';
 import type { ReadonlyState } from '../../state-machine/index.ts';
@@ -14,10 +14,9 @@ import {
   type Reference,
   routeReferences,
 } from './references.ts';
-import { type Origin, poolWithoutStates, readPool, readRoutes, storedPool } from './site.ts';
-import { appsDigest, currentVersion, keyOf, liveApps, namesIn } from './state/rows.ts';
+import { type Origin, readRoutes } from './site.ts';
+import { appsDigest, keyOf, liveApps, namesIn } from './state/rows.ts';
 import type { AppRow } from './state/tables.ts';
-import { expansionOf } from './versions.ts';
 
 type Given = Partial<Record<Reference['list'], readonly unknown[]>> & {
   readonly listeners?: readonly Partial<Listener>[];
@@ -40,10 +39,10 @@ export function keepApps(state: ReadonlyState, document: unknown, upcoming = NOT
   if (!shaped.ok) return unchanged;
   const { config } = shaped;
   const mentioned = new Set(config.listeners.filter(servesHttp).flatMap(({ routes }) => routes.map(siteOf)));
-  const rows = liveApps(state).filter(({ owns }) => !namesIn(owns, 'host').some((host) => mentioned.has(host)));
-  const hosts = new Set([...rows.flatMap(({ owns }) => namesIn(owns, 'host')), ...upcoming.hosts]);
+  const omitted = ({ owns }: AppRow): string[] => namesIn(owns, 'host').filter((host) => !mentioned.has(host));
+  const rows = liveApps(state).filter((row) => omitted(row).length > 0);
+  const hosts = new Set([...rows.flatMap(omitted), ...upcoming.hosts]);
   if (hosts.size === 0) return unchanged;
-  refuseOwnedNames(state, config, rows);
   const given = document as Given;
   const origins = [...readRoutes(state, hosts).values()].flat();
   const placed = placeOrigins(
@@ -73,43 +72,6 @@ export function keepApps(state: ReadonlyState, document: unknown, upcoming = NOT
   const result = { ...given, listeners: placed.listeners, ...Object.fromEntries(lists) };
   const kept = [...rows.map(({ name }) => `apps.${name}`), ...placed.kept, ...shared];
   return { document: result, kept, ifApps, locate: originalPaths(state, given, result, hosts) };
-}
-
-/** A pool or certificate of the document with the name of an app's would change that app. */
-function refuseOwnedNames(
-  state: ReadonlyState,
-  { pools, certificates, listeners }: Config,
-  rows: readonly AppRow[],
-): void {
-  const byName = new Map(rows.map((row) => [row.name, row]));
-  const ownerOf = (key: string): AppRow | undefined => byName.get(state.appClaims.get(key) ?? '');
-  const details: ErrorDetail[] = [];
-  const refuse = (path: string, { name }: AppRow) =>
-    details.push({ path, message: `belongs to app ${name}; remove it here, or give it another name` });
-  for (const [at, pool] of pools.entries()) {
-    const [owner, stored] = [ownerOf(keyOf('pool', pool.name)), readPool(state, pool.name)];
-    if (owner && !isSame(stored && poolWithoutStates(stored), poolWithoutStates(storedPool(pool))))
-      refuse(`pools[${at}]`, owner);
-  }
-  for (const [at, { name, certPem, acme }] of certificates.entries()) {
-    const [owner, stored] = [ownerOf(keyOf('certificate', name)), state.certificates.get(name)];
-    if (owner === undefined || (stored?.certPem === certPem && isSame(stored.acme, acme))) continue;
-    // A certificate that came with a takeover is not in the app's file, so the document may still renew it.
-    if (namesOf(expansionOf(currentVersion(owner)).certificates).includes(name)) refuse(`certificates[${at}]`, owner);
-  }
-  for (const [at, { name }] of listeners.entries()) {
-    const owner = ownerOf(keyOf('listener', name));
-    if (owner && state.listeners.has(name)) refuse(`listeners[${at}]`, owner);
-  }
-  if (details.length === 0) return;
-  throw new FlotillaError(
-    'CONFLICT',
-    'the configuration would change apps that it does not contain; nothing was changed',
-    {
-      details,
-      hint: 'Correct what is listed in details.',
-    },
-  );
 }
 
 /**

@@ -94,7 +94,7 @@ export function findLeftovers(
       interim.getOrInsert(target, []).push(key);
       warnings.push({
         path: joinPath(target.prefix, 'hosts'),
-        message: `certificate ${name} stays until its successor is issued; apply the app again then`,
+        message: `certificate ${name} stays until its successor is issued`,
       });
       continue;
     }

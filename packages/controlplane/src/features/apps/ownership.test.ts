@@ -19,6 +19,7 @@ const https = (routes: object[], tls: object, fields = {}) => ({
   ...fields,
 });
 const OLD = { name: 'old', backends: [{ id: 'b1', address: '127.0.0.1:1' }] };
+const FROM_WILD = { changeApps: 'wild' };
 
 let log: AppLog;
 beforeEach(() => void (log = new AppLog()));
@@ -43,21 +44,10 @@ describe('names', () => {
     expect(refusalOf(() => log.apply(appOf('old'), { takeOver: true }))).toContain(
       'pool old is used by host other.test',
     );
-    expect(refusalOf(() => log.apply(appOf('shop')))).toContain('pool shop exists already');
+    expect(refusalOf(() => log.apply(appOf('shop')))).toContain('takes over pool shop');
     log.apply(appOf('shop', { routes: [{ match: { path: '/x' }, pool: 'old' }] }), { takeOver: true });
     log.delete('shop');
     expect(namesIn(log, 'pools')).toEqual(['old']);
-  });
-
-  it("refuses a provider's host, and a wildcard that would take its requests", () => {
-    log.applyCluster({ listeners: [http([])], pools: [OLD] });
-    const value = { listener: 'http', order: '1', route: site('docker.test') };
-    const put = [{ kind: 'route' as const, name: 'web', object: 'container web', value, fingerprint: '1' }];
-    log.must({ type: 'provider.update', provider: 'docker', put, remove: [] });
-    for (const host of ['docker.test', '*.test'])
-      expect(refusalOf(() => log.apply(appOf('shop', { hosts: [host] }), { takeOver: true }))).toContain(
-        'container web of docker',
-      );
   });
 
   it('rejects a command whose app or names have changed since it was computed, and accepts that of another app', () => {
@@ -99,9 +89,10 @@ describe('names', () => {
     ]);
   });
 
-  it('warns if an app takes a name from a wildcard app, or if a route ahead takes its requests', () => {
+  it('needs a decision to take a name from a wildcard app, and warns if a route ahead takes its requests', () => {
     log.apply(appOf('wild', { hosts: ['*.test'] }));
-    expect(warningsOf(log.apply(appOf('shop')))).toContain('hosts[0]: takes shop.test from app wild');
+    expect(refusalOf(() => log.apply(appOf('shop')))).toContain('app wild: http://shop.test gets pool shop');
+    log.apply(appOf('shop'), FROM_WILD);
     log.must({
       type: 'resource.put',
       kind: 'route',
@@ -117,8 +108,8 @@ describe('names', () => {
 
   it('warns if a wildcard app keeps the host on a port that the app does not use', () => {
     log.apply(appOf('wild', { hosts: ['*.test'], certificates: [wild] }));
-    expect(warningsOf(log.apply(appOf('shop')))).toContain('https://shop.test stays with app wild');
-    expect(warningsOf(log.apply(appOf('blog', { certificates: [blog] })))).not.toContain('stays with');
+    expect(warningsOf(log.apply(appOf('shop'), FROM_WILD))).toContain('https://shop.test stays with app wild');
+    expect(warningsOf(log.apply(appOf('blog', { certificates: [blog] }), FROM_WILD))).not.toContain('stays with');
     expect(warningsOf(log.apply(appOf('blog', { plainHttp: true })))).toContain(
       'https://blog.test stays with app wild',
     );
@@ -154,15 +145,22 @@ describe('listeners', () => {
     expect(routesOf(log)[1]).toBe(other);
   });
 
-  it('warns if a listener of its own takes an address from other sites, and removes it with the app', () => {
+  it('needs a decision if a listener of its own takes an address from other sites, and removes it with the app', () => {
     log.apply(appOf('blog'));
     const admin = appOf('admin', { address: '127.0.0.2', listener: { allow: ['10.0.0.0/8'] } });
-    expect(warningsOf(log.apply(admin))).toContain(
-      'such as blog.test, can no longer be reached on port 80 of 127.0.0.2',
-    );
+    expect(refusalOf(() => log.apply(admin))).toContain('http://blog.test at 127.0.0.2 is no longer served');
+    log.must({
+      type: 'resource.put',
+      kind: 'route',
+      listener: 'http',
+      name: 'a',
+      value: { respond: { status: 404 }, match: { host: 'a.test' } },
+    });
+    expect(refusalOf(() => log.apply(admin, { changeApps: 'blog' }))).toContain('from the sites of listener http');
+    log.apply(admin, { changeApps: 'blog', takeOver: true });
     log.apply(appOf('shop'));
     log.apply(appOf('admin'));
-    expect([namesIn(log, 'listeners'), routesOf(log).length]).toEqual([['http'], 3]);
+    expect([namesIn(log, 'listeners'), routesOf(log).length]).toEqual([['http'], 4]);
   });
 
   it('keeps the settings of a shared listener when its last app and certificate go', () => {
@@ -272,7 +270,7 @@ describe('a takeover', () => {
     log.observe('n1', true, 'old/b1');
     log.must({ type: 'backend.set', pool: 'old', id: 'b1', state: 'draining' });
     const certificate = log.state.certificates.get('order');
-    expect(refusalOf(() => log.apply(appOf('shop')))).toContain('shop.test exists already');
+    expect(refusalOf(() => log.apply(appOf('shop')))).toContain('takes over shop.test');
     log.apply(appOf('shop'), { takeOver: true });
     expect([namesIn(log, 'pools'), backendOf(log, 'old/b1')?.state, log.verdict('old/b1')]).toEqual([
       ['old'],
@@ -352,7 +350,7 @@ describe('a whole-cluster file', () => {
 
   it('cannot change a pool of an app that it does not contain, nor overwrite an app that was applied meanwhile', () => {
     log.apply(appOf('shop'));
-    expect(refusalOf(() => log.applyCluster({ pools: [{ name: 'shop' }] }))).toContain('pools[0]: belongs to app shop');
+    expect(refusalOf(() => log.applyCluster({ pools: [{ name: 'shop' }] }))).toContain('pool shop gets other');
     expect(log.run({ type: 'config.replace', document: {}, ifApps: '0.0' })).toMatchObject({ code: 'CONFLICT' });
   });
 

@@ -13,7 +13,6 @@ import {
 import { routeFindings } from '@flotilla/shared/runtime';
 import {
   ERRORS_MAX_COUNT,
-  findMistakes,
   NEWEST_LEVEL,
   type Validated,
   validateConfig,
@@ -93,7 +92,6 @@ function checkRelations(app: App): Validated<ParsedApp> {
   const found = [
     ...(related.ok ? related.warnings : []),
     ...ofRoutes.map(({ at, message }) => ({ path: `listeners[0].routes[${at}]`, message })),
-    ...findMistakes(config, { readSecret: () => null }),
   ];
   // Whether a certificate can be ordered and is presented depends on the listeners of the cluster.
   const warnings = inFile(found.filter(({ path }) => !/^certificates\[|\.tls\.certificates/.test(path)));

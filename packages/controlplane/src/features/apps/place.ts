@@ -13,10 +13,19 @@ import {
   siteOf,
   widerHosts,
 } from '@flotilla/shared/apps';
-import { activeSteering, ownerOf, rowsOf, servedCertificate } from '../configuration/state/index.ts';
+import { resolveListenerAddress } from '@flotilla/shared/schema';
+import {
+  activeSteering,
+  ownerOf,
+  readSettings,
+  rowsOf,
+  servedCertificate,
+  virtualAddressesOf,
+} from '../configuration/state/index.ts';
 import type { Batch } from './batch.ts';
 import { acmeModels, positionOn, wildcardOf } from './certificate-choice.ts';
 import { joinPath } from './file-paths.ts';
+import { listenerAt, listenersOn } from './host-views.ts';
 import { currentVersion, keyOf, namesIn } from './state/rows.ts';
 import type { AppRow } from './state/tables.ts';
 import type { Wish } from './target.ts';
@@ -69,16 +78,34 @@ export function placeApp(batch: Batch, wish: Wish, previous: AppRow | undefined)
     ...Array.from(newListeners.values(), ({ ref }) => ({ ...ref, routes: [] })),
   ];
   const placement = withRemedy(wish, () =>
-    choosePlacement(app, {
-      ...{ listeners, certificates, ownerOfListener, steering: activeSteering(state), nowMs: batch.options.nowMs },
-      mayShare: sharingRule(batch, app, previous),
-      isIssued: (name) => servedCertificate(state, name) !== undefined,
-    }),
+    reachable(
+      batch,
+      app,
+      choosePlacement(app, {
+        ...{ listeners, certificates, ownerOfListener, steering: activeSteering(state), nowMs: batch.options.nowMs },
+        settings: readSettings(state),
+        mayShare: sharingRule(batch, app, previous),
+        isIssued: (name) => servedCertificate(state, name) !== undefined,
+      }),
+    ),
   );
   for (const ref of placement.hosts.flatMap(({ http, https }) => [http, https]))
     if (ref !== null && !state.listeners.has(ref.name))
       newListeners.getOrInsert(ref.name, { ref, owner: ref.name === placement.ownListener ? app.app : undefined });
   for (const certificate of placement.ordered) newCertificates.set(certificate.name, certificate);
+  return placement;
+}
+
+/** Throws if the connections to the app's address go to the listener of a provider, which has only its own routes. */
+function reachable({ state }: Batch, { address }: App, placement: Placement): Placement {
+  const ip = address ? resolveListenerAddress(address, virtualAddressesOf(state)) : null;
+  for (const ref of ip === null ? [] : placement.hosts.flatMap(({ http, https }) => [http ?? [], https ?? []].flat())) {
+    const name = listenerAt(listenersOn(state, ref.port), ip ?? '')?.name ?? '';
+    const owner = ownerOf(state, { kind: 'listener', name });
+    const obstacle = ref.protocol === 'https' ? 'https-port-taken' : 'http-port-taken';
+    if (owner)
+      throw new PlacementError(obstacle, `port ${ref.port} of ${ip} belongs to ${owner.object} of ${owner.provider}`);
+  }
   return placement;
 }
 

@@ -27,7 +27,15 @@ import {
 } from './site.ts';
 import { appliedVersion, currentVersion, keyOf, namesIn } from './state/rows.ts';
 import type { AppRow, VersionContent } from './state/tables.ts';
-import { checkClaims, inheritedPool, replacedItems, takenOrigins, withKnownIds } from './takeover.ts';
+import {
+  checkClaims,
+  inheritedPool,
+  replacedItems,
+  takenAddresses,
+  takenFromOthers,
+  takenOrigins,
+  withKnownIds,
+} from './takeover.ts';
 import type { Target, TargetOrigin, Wish } from './target.ts';
 import { appOf, type Expansion, expansionOf, readLiveApp, siteOfVersion, versionContent } from './versions.ts';
 
@@ -79,16 +87,22 @@ export function planApp(batch: Batch, wish: Wish): Target {
   refuseConflicts(claims.conflicts.map(within(prefix)));
   const pools = Object.values(site.pools).map((pool) => withStates(keeping, pool));
   const version = newVersion(wish, expansion, previous);
+  const listener = listenerName ? ownListener(batch, { app, name: listenerName, site, origins, inherited }) : null;
   return {
     ...{ app, prefix, previous, origins, owns, edits, kept: keeping.kept, ...(version && { version }) },
     pools: pools.filter((pool) => !isSame(pool, readPool(state, pool.name))),
     certificates: Object.entries(site.certificates).flatMap(([name, entry]) =>
       changedCertificate(keeping, name, entry),
     ),
-    listener: listenerName ? ownListener(batch, { app, name: listenerName, site, origins, inherited }) : null,
+    listener,
     leftovers: inherited.filter((key) => !owns.has(key)),
     conflicts: merged?.conflicts ?? [],
-    takesOver: [...new Set(taken.map(({ host }) => host)), ...claims.takesOver],
+    takesOver: [
+      ...new Set(taken.map(({ host }) => host)),
+      ...takenFromOthers(batch, app, origins),
+      ...takenAddresses(batch, listener),
+      ...claims.takesOver,
+    ],
     deferredRedirects: placement.hosts.flatMap(({ host, isRedirectDeferred }) => (isRedirectDeferred ? host : [])),
     warnings: [...wish.warnings, ...leftListeners(app, taken, origins)],
   };

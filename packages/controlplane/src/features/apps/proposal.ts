@@ -3,12 +3,14 @@ import { type AppOutcome, type ErrorDetail, FlotillaError, isSame, rewordMessage
 import { ERRORS_MAX_COUNT } from '@flotilla/shared/schema';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import { changedNames, type Delta } from '../configuration/state/index.ts';
+import { isDefaultPool } from '../providers/state/index.ts';
 import { Batch, refuseConflicts } from './batch.ts';
 import { buildDelta } from './build-delta.ts';
 import { type NodePorts, urlOf } from './client-ports.ts';
 import { joinPath } from './file-paths.ts';
 import { findLeftovers, previewDelta } from './leftovers.ts';
 import type { MaintenanceFilter } from './maintenance.ts';
+import { mistakesOf } from './mistakes.ts';
 import { invalidApps, parseApp, within } from './parse.ts';
 import { planApp, planDeletion, planMaintenance } from './plan-app.ts';
 import { checkNames, reviewTargets } from './review.ts';
@@ -50,8 +52,10 @@ export function proposeApps(state: ReadonlyState, wishes: readonly Wish[], optio
   const ownerOf = checkNames(batch, wishes, targets);
   const proposal = proposalOf(state, batch.routes, targets, options.node);
   const { delta } = proposal;
-  const found = reviewTargets({ batch, delta, ownerOf, ...previewDelta(state, delta) }, targets);
-  return { ...proposal, warnings: [...proposal.warnings, ...found] };
+  const { after, uses } = previewDelta(state, delta);
+  const found = reviewTargets({ batch, delta, ownerOf, after, uses }, targets);
+  const mistakes = mistakesOf(targets, { after, choice: uses.choice }, options.readSecret).map(rewordMessage);
+  return { ...proposal, warnings: [...proposal.warnings, ...found, ...mistakes] };
 }
 
 export function proposeRollback(
@@ -103,7 +107,9 @@ function proposalOf(state: ReadonlyState, routes: LiveRoutes, targets: readonly 
         target.origins.filter((item) => item.host === host),
       ),
     }));
-    return { name: app.app, change, hosts, edits, conflicts, takesOver, deferredRedirects };
+    const interimCertificates = namesIn(interim.get(target) ?? [], 'certificate');
+    const outcome = { name: app.app, change, hosts, edits, conflicts, takesOver, deferredRedirects } as const;
+    return { ...outcome, ...(interimCertificates.length > 0 && { interimCertificates }) };
   });
   const named = (wanted: AppOutcome['change']): string[] =>
     apps.flatMap(({ name, change }) => (change === wanted ? name : []));
@@ -119,10 +125,16 @@ function proposalOf(state: ReadonlyState, routes: LiveRoutes, targets: readonly 
         targets.map(({ app }) => app),
       ),
     warnings: [
-      ...targets.flatMap((target) => target.warnings.map(rewordMessage).map(within(target.prefix))),
+      ...targets.flatMap((target) => ownWarnings(state, target).map(rewordMessage).map(within(target.prefix))),
       ...warnings,
     ],
   };
+}
+
+/** The file alone cannot tell that containers join the app's pool through their labels. */
+function ownWarnings(state: ReadonlyState, { app, warnings }: Target): readonly ErrorDetail[] {
+  const isJoined = app.backends?.length === 0 && isDefaultPool(state, app.app);
+  return warnings.filter(({ path }) => !isJoined || path !== 'backends');
 }
 
 /** Throws if the change would undo edits or replace what no app owns, and the request has not decided that. */
@@ -142,7 +154,7 @@ export function refuseUndecided(
   };
   if (decided.takeOver !== true)
     refuse('the app would replace what belongs to no app', 'To take it over, add ?takeOver=true.', ({ takesOver }) =>
-      takesOver.map((item) => `${item} exists already`),
+      takesOver.map((item) => `takes over ${item}`),
     );
   if (decided.edits === undefined)
     refuse(

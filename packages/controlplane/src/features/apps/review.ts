@@ -185,7 +185,6 @@ function hostWarnings(
       ({ listener }) => isBelowOther && (isNew || wasOn(listener)) && !own.some(({ name }) => name === listener.name),
     );
     return [
-      ...(isNew && isBelowOther ? [`takes ${host} from app ${owner}, which has ${wider}`] : []),
       ...left.map(
         ({ listener }) =>
           `${originName(host, listener)} stays with app ${owner}, because this app does not use that port`,
@@ -210,19 +209,7 @@ function gainedHosts({ after, uses, ownerOf }: Review, wildcard: string, listene
   });
 }
 
-function listenerWarnings({ batch, after, uses }: Review, { origins, listener: own }: Target): ErrorDetail[] {
-  const { state, options } = batch;
+function listenerWarnings({ batch: { state, options } }: Review, { origins }: Target): ErrorDetail[] {
   const opened = origins.filter(({ listener }) => state.listeners.get(listener.name)?.port !== listener.port);
-  const warnings = opened.flatMap(({ listener }) => unpublishedWarnings(options.node, listener));
-  const before = state.listeners.get(own?.name ?? '');
-  if (!own?.addresses?.length || (before?.port === own.port && String(before.addresses) === String(own.addresses)))
-    return warnings;
-  const general = Iterator.from(after.listeners.entries()).find(
-    ([, row]) => row.port === own.port && row.protocol !== 'udp' && !row.addresses?.length,
-  );
-  const hosts = general === undefined ? [] : [...uses.hostsOn(general[0])];
-  if (general === undefined || hosts.length + general[1].routes.length === 0) return warnings;
-  const such = hosts.find((host) => host !== '*');
-  const message = `the sites of listener ${general[0]}${such ? `, such as ${such},` : ''} can no longer be reached on port ${own.port} of ${own.addresses.join(', ')}`;
-  return [...warnings, { path: 'address', message }];
+  return opened.flatMap(({ listener }) => unpublishedWarnings(options.node, listener));
 }

@@ -16,6 +16,7 @@ import { addRoute } from '../../api/route.ts';
 import { type ConfigContext, KEEP_PARAMETERS, withGuardParameters } from '../configuration/index.ts';
 import type { NodePorts } from './client-ports.ts';
 import type * as Handlers from './handlers.ts';
+import type { Visitor } from './visits.ts';
 
 /** More apps would not fit into one command of the log. */
 const REQUEST_APPS_MAX_COUNT = 10_000;
@@ -39,7 +40,7 @@ const ApplyQuery = withGuardParameters(
     edits: Type.Optional(
       oneOf(['merge', 'overwrite'], 'Whether to keep or discard changes that were made to the app by other means.'),
     ),
-    takeOver: flag('Replace routes, pools and certificates that belong to no app.'),
+    takeOver: flag('Take hosts, addresses, pools and certificates from what is no app.'),
     exact: flag('Also reset the states of backends, maintenance and renewed certificates.'),
   }),
 );
@@ -86,7 +87,12 @@ async function defaultBody(request: FastifyRequest): Promise<void> {
   request.body ??= {};
 }
 
-export function appRoutes(app: FastifyInstance, context: ConfigContext, node: NodePorts): void {
+export function appRoutes(app: FastifyInstance, context: ConfigContext, node: NodePorts & Visitor): void {
+  readRoutes(app, context, node);
+  writeRoutes(app, context, node);
+}
+
+function readRoutes(app: FastifyInstance, context: ConfigContext, node: NodePorts & Visitor): void {
   addRoute(
     app,
     'GET /v1/apps',
@@ -110,6 +116,22 @@ export function appRoutes(app: FastifyInstance, context: ConfigContext, node: No
       return describeApp((await fresh(context, request, reply)).state, (request.params as { name: string }).name, node);
     },
   );
+  addRoute(
+    app,
+    'GET /v1/apps/:name/visits',
+    {
+      config: { role: 'viewer' },
+      schema: { tags, summary: 'Connect to each host of an app as a client does', params, querystring: ReadQuery },
+    },
+    async (request, reply) => {
+      const { visitHosts } = await import('./visits.ts');
+      const host = await fresh(context, request, reply);
+      return list(host, request, await visitHosts(host.state, (request.params as { name: string }).name, node));
+    },
+  );
+}
+
+function writeRoutes(app: FastifyInstance, context: ConfigContext, node: NodePorts): void {
   const handler = (name: keyof typeof Handlers) => async (request: FastifyRequest, reply: FastifyReply) =>
     (await import('./handlers.ts'))[name]({ context, request, reply, node });
   const [admin, operator] = [{ role: 'admin' }, { role: 'operator' }] as const;

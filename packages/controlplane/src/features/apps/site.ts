@@ -93,7 +93,7 @@ export const storedListener = (listener: unknown): StoredListener =>
 const storedAcme = (acme: unknown): AcmeConfig =>
   compact(AcmeSchema, valid(validateItem<AcmeConfig>(AcmeSchema, NEWEST_LEVEL, acme)));
 
-export const storedPool = (pool: PoolConfig): SitePool => compact(PoolSchema, pool);
+const storedPool = (pool: PoolConfig): SitePool => compact(PoolSchema, pool);
 
 function settingsOf({ name: _name, routes: _routes, ...settings }: StoredListener): SiteListener {
   return { ...settings, tls: settings.tls && { ...settings.tls, certificates: [] } };

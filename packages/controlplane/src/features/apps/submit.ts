@@ -26,6 +26,7 @@ import {
   needLevel,
 } from '../configuration/index.ts';
 import { EMPTY_DELTA } from '../configuration/state/index.ts';
+import { judgeProposal, refuseAffected } from './gate.ts';
 import { itemsOfDocument, itemsOfState, locator } from './locate.ts';
 import { distinct } from './parse.ts';
 import { type Proposal, refuseUndecided } from './proposal.ts';
@@ -37,6 +38,7 @@ export interface AppParameters extends WriteParameters, GuardParameters {
   readonly edits?: 'merge' | 'overwrite';
   readonly takeOver?: boolean;
   readonly exact?: boolean;
+  readonly changeApps?: string;
 }
 
 export interface Exchange {
@@ -96,7 +98,12 @@ export async function submitApps(exchange: Exchange, { propose, usesDefaultGuard
       throw new FlotillaError('VERSION_MISMATCH', 'the app has changed', {
         hint: 'Nothing was changed. Get it again, repeat your change, and send its version as ifVersion.',
       });
-    if (query.dryRun !== true) refuseUndecided(proposal, query);
+    const affectedApps = judgeProposal(state, proposal, query.changeApps);
+    const outcome = { apps, kept, ...(affectedApps.length > 0 && { affectedApps }) };
+    if (query.dryRun !== true) {
+      refuseUndecided(proposal, query);
+      refuseAffected(affectedApps);
+    }
     const guard = guardOf(state, query, usesDefaultGuard);
     const basis = basisOf(state, proposal);
     const examined = await examine(exchange, proposal);
@@ -116,7 +123,7 @@ export async function submitApps(exchange: Exchange, { propose, usesDefaultGuard
         warnings,
         diff: examined.diff(),
       } as const;
-      return { ...result, apps, kept, version, ...(restores !== undefined && { restores }) };
+      return { ...result, ...outcome, version, ...(restores !== undefined && { restores }) };
     }
     const { document } = examined;
     const content = {
@@ -128,7 +135,7 @@ export async function submitApps(exchange: Exchange, { propose, usesDefaultGuard
       ...(guard && examined.changed && { guard }),
     };
     try {
-      return { ...(await send(content, attemptKey)), apps, kept, ...(warnings.length > 0 && { warnings }) };
+      return { ...(await send(content, attemptKey)), ...outcome, ...(warnings.length > 0 && { warnings }) };
     } catch (error) {
       if (!isOvertaken(error) || host.revision === revision) throw error;
     }

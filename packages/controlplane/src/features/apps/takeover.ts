@@ -1,10 +1,20 @@
 /** Decides what an app inherits from the resources that already exist for its hosts and names. */
-import { type ErrorDetail, isSame } from '@flotilla/shared';
-import { type App, hasDerivedId, isConditional, namesOf, type Pool } from '@flotilla/shared/apps';
+import { type ErrorDetail, isSame, type StoredListener } from '@flotilla/shared';
+import {
+  type App,
+  hasDerivedId,
+  isConditional,
+  namesOf,
+  type Pool,
+  servesHttp,
+  widerHosts,
+} from '@flotilla/shared/apps';
 import { ownerOf, rowsOf } from '../configuration/state/index.ts';
+import { isDefaultPool } from '../providers/state/index.ts';
 import type { Batch } from './batch.ts';
 import { positionOn, serverNames } from './certificate-choice.ts';
 import { certificatePath, poolPath } from './file-paths.ts';
+import { ipsOf, listenerAt, listenersOn, mayMatch } from './host-views.ts';
 import { poolReferences, routeReferences } from './references.ts';
 import { entryOf, type Origin, poolWithoutStates, readPool, type Site } from './site.ts';
 import { keyOf, type KeyKind, namesIn } from './state/rows.ts';
@@ -15,19 +25,63 @@ export function hostConflicts(batch: Batch, { app, hosts }: App): ErrorDetail[] 
   return hosts.flatMap((host, at) => {
     const key = keyOf('host', host);
     const owner = batch.outsideOwner(key) ?? batch.listedBy.get(key);
-    const provider = batch.state.appClaims.has(key) ? undefined : batch.providerOf(host);
-    if (owner === app && provider === undefined) return [];
-    const message =
-      owner === app
-        ? `${host} would take the requests of ${provider}; change it there`
-        : `${host} belongs to app ${owner}; to move it, apply both apps at once, or set renamedFrom`;
-    return { path: `hosts[${at}]`, message };
+    if (owner === app) return [];
+    return {
+      path: `hosts[${at}]`,
+      message: `${host} belongs to app ${owner}; to move it, apply both apps at once, or set renamedFrom`,
+    };
   });
 }
 
 /** Returns the routes that the app replaces although no app owns them. */
 export const takenOrigins = ({ state, routes }: Batch, { hosts }: App): Origin[] =>
   hosts.flatMap((host) => (state.appClaims.has(keyOf('host', host)) ? [] : (routes.get(host) ?? [])));
+
+/** Describes what gets the requests of the app's new hosts, other than their own routes and apps. */
+export function takenFromOthers(batch: Batch, { hosts }: App, origins: readonly Origin[]): string[] {
+  const { state } = batch;
+  const added = hosts.filter((host) => !state.appClaims.has(keyOf('host', host)));
+  return added.flatMap((host) => {
+    // A name below `localhost` has no visitors, so the sample site of a first cluster is not in its way.
+    const wider = origins
+      .filter((origin) => origin.host === host && !host.endsWith('.localhost') && !batch.routes.has(host))
+      .flatMap(({ listener }) => widerSite(batch, host, listener.name) ?? []);
+    return [batch.providerOf(host) ?? [], ...wider]
+      .flat()
+      .slice(0, 1)
+      .map((source) => `${host} from ${source}`);
+  });
+}
+
+/** A default route that only responds or redirects serves no site. */
+function widerSite({ state, routes }: Batch, host: string, listener: string): string | undefined {
+  for (const site of widerHosts(host)) {
+    const own = routes.get(site)?.find((origin) => origin.listener.name === listener)?.routes ?? [];
+    if (own.length > 0 && state.appClaims.has(keyOf('host', site))) return undefined;
+    const main = own.find((route) => !isConditional(route));
+    if (site !== '*' && main !== undefined) return `the route for ${site} of listener ${listener}`;
+    if (own.some((route) => (route.pool ?? route.files) && mayMatch(route, host)))
+      return `a route for ${site === '*' ? 'all hosts' : site} of listener ${listener}`;
+  }
+  return undefined;
+}
+
+/** Describes the addresses that the app's own listener takes from sites that are no apps. */
+export function takenAddresses({ state, uses }: Batch, own: StoredListener | null): string[] {
+  if (own === null || own.addresses === undefined) return [];
+  const onPort = listenersOn(state, own.port);
+  return ipsOf(state, own).flatMap((ip) => {
+    const current = listenerAt(onPort, ip);
+    if (current === undefined || current.name === own.name) return [];
+    const hasSites =
+      !servesHttp(current) ||
+      uses
+        .hostsOn(current.name)
+        .values()
+        .some((host) => !state.appClaims.has(keyOf('host', host)));
+    return hasSites ? `port ${own.port} of ${ip} from the sites of listener ${current.name}` : [];
+  });
+}
 
 /** Returns the pool that gets the remaining requests of a site, if nothing else uses it. */
 export function inheritedPool(batch: Batch, { app, references }: Wish, taken: readonly Origin[]): string | undefined {
@@ -107,8 +161,10 @@ export function checkClaims(
       void conflicts.push({ path, message: `${kind} ${name} ${reason}; use another name` });
     const [owner, provider] = [batch.outsideOwner(key), ownerOf(state, { kind, name })];
     if (owner !== undefined) return refuse(`belongs to app ${owner}`);
-    if (provider !== undefined) return refuse(`belongs to ${provider.object} of ${provider.provider}`);
-    const found = state.appClaims.has(key) ? null : inspect();
+    // The containers of a pool from labels join the configured pool of that name, so the site keeps its backends.
+    const isJoined = kind === 'pool' && provider !== undefined && isDefaultPool(state, name);
+    if (provider !== undefined && !isJoined) return refuse(`belongs to ${provider.object} of ${provider.provider}`);
+    const found = isJoined ? { isEqual: false, users: uses.ofPool(name) } : state.appClaims.has(key) ? null : inspect();
     const isOwn = (user: string): boolean =>
       user === DNS_USER || batch.replaces(user) || keys.includes(user) || replaced.includes(user);
     const other = found?.users.find((user) => !isOwn(user));

@@ -1,5 +1,5 @@
 /** The types that the steps of a change of apps pass on: `plan-app.ts`, `leftovers.ts`, `review.ts` and `proposal.ts`. */
-import type { AppOutcome, ErrorDetail, StoredListener } from '@flotilla/shared';
+import type { AppOutcome, ErrorDetail, SecretConfig, StoredListener } from '@flotilla/shared';
 import type { App, Certificate } from '@flotilla/shared/apps';
 import type { NodePorts } from './client-ports.ts';
 import type { ParsedApp } from './parse.ts';
@@ -20,6 +20,8 @@ export interface Options {
   readonly exact?: boolean;
   readonly node: NodePorts;
   readonly nowMs: number;
+  /** Returns the plain text of a secret, or null if it is not available. */
+  readonly readSecret?: (secret: SecretConfig) => string | null;
 }
 
 export interface TargetOrigin extends Origin {

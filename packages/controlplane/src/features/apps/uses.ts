@@ -57,7 +57,7 @@ export class Uses {
       }
     }
     for (const [name, { route }] of this.#state.providedRoutes.entries())
-      if (mayUse(route)) add(routeReferences(route), `route/${name}`);
+      if (mayUse(route)) add(routeReferences(route), route.match.host ? keyOf('host', siteOf(route)) : `route/${name}`);
     for (const { records } of steeringOf(this.#state).dns?.zones ?? [])
       for (const record of records) users.getOrInsert(poolOfRecord(record) ?? '', []).push(DNS_USER);
     return users;

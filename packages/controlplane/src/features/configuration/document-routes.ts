@@ -214,6 +214,16 @@ interface Replacement {
   readonly file?: Input['file'];
 }
 
+/**
+ * Only a plain `PUT` replaces the apps too. The command line of older versions cannot ask to keep them, and is recognized
+ * by its missing `User-Agent`: `apply` sends YAML, and commands such as `expose` send an edit with `If-Match`.
+ */
+function replacesApps({ method, query, headers }: FastifyRequest): boolean {
+  const isEdit = headers['if-match'] !== undefined && headers.accept === 'application/json';
+  const isCommand = headers['user-agent'] === undefined && (isEdit || headers['content-type'] === 'application/yaml');
+  return method === 'PUT' && (query as { keep?: string }).keep === undefined && !isCommand;
+}
+
 async function replace(
   context: DocumentContext,
   request: FastifyRequest,
@@ -227,9 +237,11 @@ async function replace(
   const { keep, base, input: parent } = request.query as { keep?: string; base?: number; input?: number };
   const host = context.host();
   const { keyring } = context.sealing;
-  const keepApps = keep?.includes('apps') === true ? await context.loadAppKeeper() : undefined;
+  const isReplacement = replacesApps(request);
+  const keepApps = isReplacement ? undefined : await context.loadAppKeeper();
   // Both compare the document with the stored configuration, which must therefore be current.
-  if (keep !== undefined || hasLargeBody(request)) await host.read('linearizable');
+  const hasApps = !isReplacement && (await context.loadAppGate()) !== undefined;
+  if (keep !== undefined || hasApps || hasLargeBody(request)) await host.read('linearizable');
   const { state } = host;
   const send = async (document: unknown, isEqual: boolean, apps?: KeptApps): Promise<WriteResult> => {
     const { file } = body;
@@ -240,6 +252,7 @@ async function replace(
       document,
       ...(input && { input }),
       ...(apps && { ifApps: apps.ifApps }),
+      isReplacement,
     } as const;
     const writing = write(context, request, reply, draft);
     const written = await (apps === undefined ? writing : withLocatedDetails(apps.locate, writing));
@@ -247,7 +260,12 @@ async function replace(
     const { warnings = [], ...rest } = JSON.parse(written) as { warnings?: unknown[] };
     return JSON.stringify({ ...rest, warnings: [...warnings, NOT_STORED] });
   };
-  if (keep === undefined) return send(given, given === own);
+  const withApps = (document: unknown) =>
+    clusterLevel(state) >= LEVEL_OF.apps ? keepApps?.(state, document) : undefined;
+  if (keep === undefined) {
+    const apps = withApps(given);
+    return send(apps?.document ?? given, given === own && !apps?.kept.length, apps);
+  }
   const intent =
     parent === undefined ? intentOf(state, base, keyring) : intentSince(state, storedInput(state, parent), keyring);
   const { keepDoubtful = true, dryRun } = request.query as { keepDoubtful?: boolean; dryRun?: boolean };
@@ -258,7 +276,7 @@ async function replace(
     keepDoubtful ? keeping : { ...keeping, intent: withoutDoubt(state, intent, keyring) },
   );
   const disputes = dryRun === true && disputedValues(state, given, keeping, keyring);
-  const apps = clusterLevel(state) >= LEVEL_OF.apps ? keepApps?.(state, current.document) : undefined;
+  const apps = withApps(current.document);
   const kept = [...current.kept, ...(apps?.kept ?? [])];
   const result = await send((apps ?? current).document, given === own && kept.length === 0, apps);
   return typeof result === 'string' ? result : { ...result, kept, ...disputes };

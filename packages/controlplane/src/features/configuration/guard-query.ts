@@ -3,6 +3,7 @@ import { FlotillaError, LEVEL_OF } from '@flotilla/shared';
 import { closed, GUARD_FIELDS, type GuardSettings, WATCH_MAX_MS, WATCH_MIN_MS } from '@flotilla/shared/schema';
 import Type, { type TObject } from 'typebox';
 import { clusterLevel, type ReadonlyState } from '../../state-machine/index.ts';
+import { CHANGE_APPS } from './app-gate.ts';
 import { readSettings } from './state/reads.ts';
 
 export interface GuardParameters extends Omit<GuardSettings, 'watchMs' | 'isDefault'> {
@@ -11,11 +12,13 @@ export interface GuardParameters extends Omit<GuardSettings, 'watchMs' | 'isDefa
 
 const { confirmWithinMs, maxLatencyMs, max4xxPercent } = GUARD_FIELDS;
 
+/** Adds the parameters of the checks that protect a change: its guard, and its decision about apps. */
 export function withGuardParameters({ properties }: TObject): TObject {
   const description =
     'How long the cluster watches the change, which it undoes if that does harm. 0 disables `settings.guard`.';
   return closed({
     ...properties,
+    changeApps: CHANGE_APPS,
     guardMs: Type.Optional(Type.Integer({ minimum: 0, maximum: WATCH_MAX_MS, description })),
     confirmWithinMs: Type.Optional(confirmWithinMs),
     maxLatencyMs: Type.Optional({ ...maxLatencyMs, type: 'integer' }),

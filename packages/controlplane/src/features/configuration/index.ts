@@ -6,17 +6,23 @@ import { configRoutes } from './document-routes.ts';
 import { resourceRoutes } from './resource-routes.ts';
 import type { ConfigContext } from './submit.ts';
 
+export { type Intention, judgeWrite } from './app-gate.ts';
 export { ALL_KEPT, canonicalConfig, KEPT_PLACEHOLDER } from './canonical.ts';
 export { findContentErrors } from './content-checks.ts';
 export { examineDelta, examineDocument, type Examined } from './examine.ts';
 export { guardOf, type GuardParameters, withGuardParameters } from './guard-query.ts';
 export { KEEP_PARAMETERS, keepCurrentValues, type KeptApps } from './keep.ts';
+export { secretReader } from './planned-mistakes.ts';
 export { type ConfigContext, needGuardLevel, needLevel } from './submit.ts';
 
 export function configContext({ api, features }: Pick<NodeServices, 'api' | 'features'>): ConfigContext {
   const checkChange: ConfigContext['checkChange'] = async (request, draft) =>
     (await Promise.all(features().flatMap((feature) => feature.checkChange?.(request, draft) ?? []))).flat();
-  return { ...api, checkChange };
+  const loadAppGate = async () =>
+    features()
+      .find((feature) => feature.loadAppGate)
+      ?.loadAppGate?.();
+  return { ...api, checkChange, loadAppGate };
 }
 
 export const configuration: Feature = ({ api, settings, log, features }) => ({

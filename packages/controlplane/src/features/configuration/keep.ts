@@ -29,7 +29,7 @@ export const KEEP_PARAMETERS = {
   keep: Type.Optional(
     Type.String({
       description:
-        'A comma-separated list of current values to keep unless the document explicitly changes them: renewed `certificates` (including rotated secrets), `states` of backends, and the `apps` for whose hosts it has no route. A dry run lists them in `kept`.',
+        'A comma-separated list of current values to keep unless the document explicitly changes them: renewed `certificates` (including rotated secrets), and `states` of backends. With any value, including `apps` alone, the hosts of apps stay if it has no route for them. A dry run lists all of them in `kept`.',
     }),
   ),
   base: Type.Optional(

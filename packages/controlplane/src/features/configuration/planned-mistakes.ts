@@ -17,16 +17,20 @@ export function writtenMistakes(draft: Draft): ErrorDetail[] {
   return found.map(({ path, message }) => ({ path: path.slice(1), message }));
 }
 
+export function secretReader(keyring: Keyring): (secret: SecretConfig) => string | null {
+  return ({ name, value }) => {
+    const opened = keyring.open(name, value, 'secret');
+    return opened.ok ? opened.text : null;
+  };
+}
+
 /** If one resource changes, only that one is checked, and the paths are relative to it. */
 export function plannedMistakes(
   { type }: Draft,
   { plan, after }: { readonly plan: ConfigPlan; readonly after: Config },
   keyring: Keyring,
 ): ErrorDetail[] {
-  const readSecret = ({ name, value }: SecretConfig): string | null => {
-    const opened = keyring.open(name, value, 'secret');
-    return opened.ok ? opened.text : null;
-  };
+  const readSecret = secretReader(keyring);
   if (type === 'config.replace' || type === 'config.rollback') return findMistakes(after, { readSecret });
   const found = findMistakes(after, { readSecret, includes: (list, name) => Object.hasOwn(plan[list], name) });
   return found.map(({ path, message }) => ({ path: path.slice(path.indexOf('.') + 1), message }));

@@ -9,9 +9,11 @@ import { commit, refuseTakenPorts, takenPorts, type WriteParameters } from '../.
 import { hasLargeBody } from '../../api/long-work.ts';
 import type { Serialized } from '../../api/route.ts';
 import type { ClusterHost, Draft } from '../../host/cluster-host.ts';
+import { sealDraft } from '../../secrets/seal-draft.ts';
 import { clusterLevel } from '../../state-machine/index.ts';
 import { heldHint } from '../../state/held-version.ts';
 import { admit, preview } from './admission.ts';
+import { commitJudged, type GateContext, type Intention, judgeWrite } from './app-gate.ts';
 import { checkBgpNodes } from './bgp-checks.ts';
 import { guardOf, type GuardParameters } from './guard-query.ts';
 import { commitInSteps } from './large-document.ts';
@@ -26,13 +28,13 @@ import { findUnsupportedFields } from './state/unsupported-fields.ts';
  */
 const LEVEL_WAIT_MS = 3_000;
 
-export interface ConfigContext extends ApiContext {
+export interface ConfigContext extends ApiContext, Pick<GateContext, 'loadAppGate'> {
   /** Checks a change before it is proposed or previewed. Throws to reject it, or returns warnings. */
   readonly checkChange: (request: FastifyRequest, draft: Draft) => Promise<ErrorDetail[]>;
 }
 
 declare module '../../node/feature-hooks.ts' {
-  interface FeatureHooks extends Partial<Pick<ConfigContext, 'checkChange'>> {}
+  interface FeatureHooks extends Partial<Pick<ConfigContext, 'checkChange' | 'loadAppGate'>> {}
 }
 
 /** The response of an endpoint that changes the configuration. */
@@ -42,8 +44,9 @@ export async function submit(
   context: ConfigContext,
   request: FastifyRequest,
   reply: FastifyReply,
-  given: Draft,
+  { isReplacement = false, ...fields }: Draft & Pick<Intention, 'isReplacement'>,
 ): Promise<WriteResult> {
+  const given = fields as Draft;
   const host = context.host();
   const { dryRun, force = false } = request.query as WriteParameters;
   // An operator who rolls back has already judged the change, and a default guard could restore the broken one.
@@ -58,7 +61,9 @@ export async function submit(
     const bgpWarnings = checkBgpNodes(host, given, force);
     const found = await Promise.all([context.checkChange(request, given), takenPorts(context, request, given)]);
     checkSingleRoute(host.state, given, force);
-    return { ...result, warnings: [...result.warnings, ...bgpWarnings, ...found.flat()] };
+    const { affectedApps } = await judgeWrite(context, request, sealDraft(context.sealing, given), { isReplacement });
+    const warnings = [...result.warnings, ...bgpWarnings, ...found.flat()];
+    return { ...result, warnings, ...(affectedApps.length > 0 && { affectedApps }) };
   }
   const ahead = findUnsupportedFields(host.state, { v: 1, ...given } as ConfigCommand);
   // A new cluster starts at the lowest feature level, which is raised once all members have reported theirs.
@@ -68,16 +73,28 @@ export async function submit(
   checkBgpNodes(host, draft, force);
   await context.checkChange(request, draft);
   await refuseTakenPorts(context, request, draft);
+  const judge = (key = {}) => judgeWrite(context, request, { ...draft, ...key }, { isReplacement });
+  const first = await judge();
   const isPartial = isLarge && plan !== null && clusterLevel(host.state) >= LEVEL_OF.partialDocuments;
   const last = isPartial && draft.type === 'config.replace' ? await commitInSteps(host, draft, plan) : draft;
   checkSingleRoute(host.state, draft, force);
-  const written = await commit(context, request, reply, guard === null ? last : ({ ...last, guard } as Draft));
+  const { written, affectedApps } = await commitJudged(host, {
+    draft: last,
+    first,
+    judge,
+    commit: (more) => commit(context, request, reply, { ...last, ...(guard && { guard }), ...more } as Draft),
+  });
   // Weights and states are the most frequent writes, and cause no warnings.
   if (draft.type === 'backend.set') return written;
   const response = JSON.parse(written) as WriteResponse;
   const ofRoutes = response.changed ? writtenRouteWarnings(host.state, draft, response.revision) : [];
   const warnings = [...ofRoutes, ...writtenMistakes(draft)];
-  return warnings.length === 0 ? written : JSON.stringify({ ...response, warnings });
+  if (warnings.length + affectedApps.length === 0) return written;
+  return JSON.stringify({
+    ...response,
+    ...(warnings.length > 0 && { warnings }),
+    ...(affectedApps.length > 0 && { affectedApps }),
+  });
 }
 
 /** Throws unless all members support guards. */

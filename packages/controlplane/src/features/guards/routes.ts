@@ -1,5 +1,6 @@
 /** The API routes that show, confirm and abort guarded changes, and start shifts. */
 import { FlotillaError, type Guard, type NodeReports } from '@flotilla/shared';
+import { siteOf } from '@flotilla/shared/apps';
 import { closed } from '@flotilla/shared/schema';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import Type from 'typebox';
@@ -7,12 +8,20 @@ import { conditions, fresh, list, NoQuery, ReadQuery } from '../../api/exchange.
 import { addRoute } from '../../api/route.ts';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import type { NodeServices } from '../../node/feature.ts';
-import { guardOf, type GuardParameters, needGuardLevel, withGuardParameters } from '../configuration/index.ts';
+import {
+  configContext,
+  guardOf,
+  judgeWrite,
+  type GuardParameters,
+  needGuardLevel,
+  withGuardParameters,
+} from '../configuration/index.ts';
 import { lostFailover } from '../sites/index.ts';
 import type { GuardShift } from './state/commands.ts';
 import { SHIFT_FIELDS } from './state/index.ts';
-import { shifted, WHOLE_PERCENT } from './state/shift-steps.ts';
-import { latestShift, planShift } from './state/shift.ts';
+import { documentWith } from './state/owned-edits.ts';
+import { shifted, shiftedDocument, WHOLE_PERCENT } from './state/shift-steps.ts';
+import { latestShift, planShift, selectedRoutes } from './state/shift.ts';
 import type { GuardRow } from './state/tables.ts';
 
 type ShiftRequest = Pick<GuardShift, keyof typeof SHIFT_FIELDS>;
@@ -28,7 +37,7 @@ const SUMMARIES = {
 
 export function guardRoutes(
   app: FastifyInstance,
-  node: Pick<NodeServices, 'api' | 'links'>,
+  node: Pick<NodeServices, 'api' | 'links' | 'features'>,
   readOwn: (cursor: string) => NodeReports,
 ): void {
   const { api: context, links } = node;
@@ -93,6 +102,7 @@ export function guardRoutes(
       const { ifMatch: _ifMatch, ...origin } = conditions(request, host, () => true);
       const body = request.body as ShiftRequest;
       await checkFailover(host, links, body);
+      await judgeShift(node, request, body);
       const { index, changed } = await host.propose({ type: 'guard.shift', ...body, guard, ...origin });
       return readGuard(host, changed ? index : (latestShift(host.state, body)?.revision ?? index));
     },
@@ -148,4 +158,26 @@ function viewOf({ state }: ClusterHost, row: GuardRow): Guard {
     confirmLeftMs: leftMs(confirmUntilMs),
     shift: shift && { from: shift.from, to: shift.to, steps: shift.steps, percent: shift.percent },
   };
+}
+
+/** A shift names the apps whose routes it selects by their name, host or pool. */
+async function judgeShift(
+  node: Pick<NodeServices, 'api' | 'features'>,
+  request: FastifyRequest,
+  shift: ShiftRequest,
+): Promise<void> {
+  const context = configContext(node);
+  if ((await context.loadAppGate()) === undefined) return;
+  const host = context.host();
+  await host.read('linearizable');
+  const planned = planShift(host.state, shift);
+  if (Array.isArray(planned)) return;
+  const selected = (shift.route ?? shift.from) === undefined ? [] : selectedRoutes(host.state, shift);
+  const document = shiftedDocument(documentWith(host.state), planned);
+  await judgeWrite(
+    context,
+    request,
+    { type: 'config.replace', document },
+    { hosts: selected.map(({ route }) => siteOf(route)) },
+  );
 }

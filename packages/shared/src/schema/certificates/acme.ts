@@ -56,6 +56,13 @@ export const AcmeSchema = closed(
   'Makes the cluster obtain and renew this certificate through ACME, instead of using `certPem` and `keyPem`.',
 );
 
+const { directory, ca, email, eab } = AcmeSchema.properties;
+
+export const DefaultAcmeSchema = closed(
+  { directory, ca, email, eab },
+  'The CA and the account for the new certificates of apps and of `expose`, unless they name their own. Existing certificates keep theirs.',
+);
+
 export type AcmeConfig = CompleteStatic<typeof AcmeSchema>;
 export type AcmeChallengeType = (typeof ACME_CHALLENGE_TYPES)[number];
 

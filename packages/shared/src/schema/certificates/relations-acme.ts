@@ -22,7 +22,7 @@ const LETS_ENCRYPT = /^https:\/\/[^/]+\.letsencrypt\.org[:/]/i;
 const PROFILE_DOMAINS_MAX_COUNT = 25;
 
 export function checkAcme({ certPem, keyPem, acme }: CertificateConfig, path: string, context: RelationContext): void {
-  const { errors, secrets } = context;
+  const { errors } = context;
   if (acme === undefined || errors.has(`${path}.acme`)) return;
   if (certPem !== '' || keyPem !== '') {
     const message = 'must be left out with acme, like keyPem; the present certificate is served until one is issued';
@@ -32,6 +32,16 @@ export function checkAcme({ certPem, keyPem, acme }: CertificateConfig, path: st
     const message = domainError(domain);
     if (message !== null) errors.add(`${path}.acme.domains[${at}]`, message);
   }
+  checkAcmeAccount(acme, path, context);
+}
+
+/** `path` is that of the item that has the field `acme`. */
+export function checkAcmeAccount(
+  acme: Pick<AcmeConfig, 'directory' | 'ca' | 'email' | 'eab'>,
+  path: string,
+  context: RelationContext,
+): void {
+  const { errors, secrets } = context;
   if (!acme.directory.startsWith('https:') || !HTTP_URL.test(acme.directory))
     errors.add(`${path}.acme.directory`, 'must be an https URL without credentials or a fragment');
   if (acme.email !== null && !/^[^\s@,:?]+@[^\s@,:?]+$/.test(acme.email))

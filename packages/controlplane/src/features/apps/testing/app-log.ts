@@ -4,7 +4,9 @@ import type { GuardSettings } from '@flotilla/shared/schema';
 import type { CommandOk } from '../../../state-machine/index.ts';
 import { type TestCommand, TestLog } from '../../../state-machine/testing/log.ts';
 import { canonicalConfig } from '../../configuration/index.ts';
+import type { ConfigCommand } from '../../configuration/state/index.ts';
 import type { NodePorts } from '../client-ports.ts';
+import { judgeCommand, judgeProposal, refuseAffected } from '../gate.ts';
 import { keepApps } from '../keep-apps.ts';
 import { maintenanceFilter, type MaintenancePage } from '../maintenance.ts';
 import { invalidApps, parseApp } from '../parse.ts';
@@ -23,6 +25,7 @@ import { describeApp } from '../views.ts';
 
 export interface AppLogOptions extends Pick<Options, 'edits' | 'exact'> {
   readonly takeOver?: boolean;
+  readonly changeApps?: string;
   readonly guard?: GuardSettings;
   readonly author?: string;
 }
@@ -66,6 +69,7 @@ export class AppLog extends TestLog {
 
   #commit(proposal: Proposal, options: AppLogOptions): Proposal & CommandOk {
     refuseUndecided(proposal, options);
+    refuseAffected(judgeProposal(this.state, proposal, options.changeApps));
     return { ...proposal, ...this.must(this.commandOf(proposal, options)) };
   }
 
@@ -89,9 +93,16 @@ export class AppLog extends TestLog {
   }
 
   /** Replaces the configuration with `keep=apps`. */
-  applyCluster(file: object) {
+  applyCluster(file: object, changeApps?: string) {
     const { document, kept, ifApps } = keepApps(this.state, canonicalConfig(file));
-    return { kept, ...this.must({ type: 'config.replace', document, ifApps }) };
+    return { kept, ...this.write({ type: 'config.replace', document, ifApps }, changeApps) };
+  }
+
+  /** Like `must`, but the command has to pass the gate of apps. */
+  write(command: TestCommand, changeApps?: string) {
+    const affectedApps = judgeCommand(this.state, { v: 1, ...command } as ConfigCommand, { changeApps });
+    refuseAffected(affectedApps);
+    return { affectedApps, ...this.must(command) };
   }
 
   describe(name: string): AppDetail {

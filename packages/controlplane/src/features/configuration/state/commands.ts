@@ -14,6 +14,8 @@ interface Conditional {
 interface Guardable extends Conditional {
   /** See the hook `beforeChange`. */
   readonly guard?: GuardSettings;
+  /** Set if the write was judged or completed with these apps: fails unless `digestOfApps` still gives this. */
+  readonly ifApps?: string;
 }
 
 interface Versioned {
@@ -43,8 +45,6 @@ export interface ConfigReplace extends Envelope, Guardable {
   /** See `partial-document.ts`. */
   readonly isPartial?: boolean;
   readonly input?: Input;
-  /** Set if the resources of apps were copied into the document: fails unless `digestOfApps` still gives this. */
-  readonly ifApps?: string;
 }
 
 /**

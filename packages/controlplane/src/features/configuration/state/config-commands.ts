@@ -43,10 +43,12 @@ export function revisionMismatchOf({ meta: { revision } }: ReadonlyState, ifMatc
   return { ok: false, code: 'REVISION_MISMATCH', message, details };
 }
 
+export const APP_CHANGED = 'an app changed at the same time; repeat the request';
+
 function appsMismatchOf(state: ReadonlyState, command: ConfigCommand): Refused | null {
-  const ifApps = command.type === 'config.replace' ? command.ifApps : undefined;
+  const ifApps = 'ifApps' in command ? command.ifApps : undefined;
   if (ifApps === undefined || callHooks(state, 'digestOfApps', state).includes(ifApps)) return null;
-  return { ok: false, code: 'CONFLICT', message: 'an app changed at the same time; repeat the request', details: [] };
+  return { ok: false, code: 'CONFLICT', message: APP_CHANGED, details: [] };
 }
 
 /** Refuses a plan that would take something from a provider. */

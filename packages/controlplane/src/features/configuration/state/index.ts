@@ -49,7 +49,7 @@ export { undoInputs } from './inputs.ts';
 export { certificateNames, EMPTY_DOCUMENT, withoutReferences } from './item-relations.ts';
 export { keptValues, KINDS, ownerOf, rowsOf } from './kinds.ts';
 export { compiledRoute, mergeRoutes, readProvidedRoutes } from './merged-routes.ts';
-export type { Change, ConfigPlan, Planned, PlannedOk, ResourceCommand } from './plan-result.ts';
+export type { Change, ConfigCommand, ConfigPlan, Planned, PlannedOk, ResourceCommand } from './plan-result.ts';
 export { stateAfter } from './planned-state.ts';
 export { bgpPropagationMs, dnsPropagationMs, propagationMs } from './propagation.ts';
 export {
@@ -69,8 +69,9 @@ export {
   steeringOf,
 } from './reads.ts';
 export { readRollback } from './rollback.ts';
+export { routesWithKey } from './route-keys.ts';
 export { redactDocument, redactHistory } from './secrecy.ts';
-export { backendConfigRow, completeBackend, completePool } from './stored.ts';
+export { backendConfigRow, completeBackend, completeListener, completePool } from './stored.ts';
 export type {
   AllocationsRow,
   BackendRow,
@@ -95,6 +96,8 @@ function laterKinds(): Record<string, number> | undefined {
 const ifMatch = Type.Optional(countField);
 const ifVersion = since(LEVEL_OF.ifVersion, Type.Optional(Type.String({ pattern: VERSION_PATTERN })));
 const guard = since(6, Type.Optional(GuardSchema));
+const ifApps = Type.Optional(Type.String({ maxLength: 64 }));
+const withoutIfApps = <C extends { readonly ifApps?: string }>({ ifApps: _ifApps, ...command }: C) => command as C;
 const routeKey = Type.String({ maxLength: ROUTE_KEY_MAX_CHARS });
 const resource = {
   kind: oneOf([...LIST_NAMES.map((list) => KIND_OF[list]), 'backend', 'settings', 'route'], undefined, {
@@ -108,6 +111,7 @@ const resource = {
   ifMatch,
   ifVersion,
   guard,
+  ifApps: since(LEVEL_OF.appGate, ifApps),
 };
 
 export const configurationState: StateFeature<ConfigurationFeatureCommand, ConfigurationTables> = {
@@ -139,10 +143,10 @@ export const configurationState: StateFeature<ConfigurationFeatureCommand, Confi
         guard,
         isPartial: since(5, Type.Optional(Type.Boolean())),
         input: since(LEVEL_OF.storedInputs, Type.Optional(InputSchema)),
-        ifApps: since(LEVEL_OF.apps, Type.Optional(Type.String({ maxLength: 64 }))),
+        ifApps: since(LEVEL_OF.apps, ifApps),
       }),
       apply: applyConfigCommand,
-      asRequested: ({ ifApps: _ifApps, ...command }) => command,
+      asRequested: withoutIfApps,
       redact: ({ input: _input, ...command }) => ({ ...command, document: redactDocument(command.document) }),
     },
     'config.rollback': {
@@ -165,14 +169,21 @@ export const configurationState: StateFeature<ConfigurationFeatureCommand, Confi
         ifAbsent: since(LEVEL_OF.ifAbsent, Type.Optional(Type.Boolean())),
       }),
       apply: applyConfigCommand,
+      asRequested: withoutIfApps,
       redact: (command) => (command.kind === 'secret' ? { ...command, value: REDACTED } : command),
     },
     'resource.patch': {
       schema: commandSchema({ ...resource, patch: anything }),
       apply: applyConfigCommand,
+      asRequested: withoutIfApps,
       redact: (command) => (command.kind === 'secret' ? { ...command, patch: REDACTED } : command),
     },
-    'resource.delete': { schema: commandSchema(resource), apply: applyConfigCommand, redact: unredacted },
+    'resource.delete': {
+      schema: commandSchema(resource),
+      apply: applyConfigCommand,
+      asRequested: withoutIfApps,
+      redact: unredacted,
+    },
     'backend.set': {
       decodeUsual: decodeWeightChange,
       schema: commandSchema({

@@ -90,6 +90,7 @@ export function isUnused(state: ReadonlyState, list: ListName, name: string, lev
     for (const [, { acme }] of state.certificates.entries()) if (acme?.eab?.secret === name) return false;
     for (const [, pool] of state.pools.entries()) if (secretsOfPool(pool).includes(name)) return false;
     if (readSettings(state).notify?.some(({ urlSecret }) => urlSecret === name) === true) return false;
+    if (readSettings(state).acme?.eab?.secret === name) return false;
     return steeringOf(state).dns?.sites?.secret !== name && !usedByFilters(listeners, list).includes(name);
   }
   if (list === 'pools') {
@@ -97,6 +98,7 @@ export function isUnused(state: ReadonlyState, list: ListName, name: string, lev
     return !hasDnsRecord(state, name) && !listeners.some(({ routes }) => routes.some((route) => usesPool(route, name)));
   }
   for (const [, { acme }] of state.certificates.entries()) if (acme?.ca === name) return false;
+  if (readSettings(state).acme?.ca === name) return false;
   if (listeners.some(({ tls }) => tls?.clientCa === name || tls?.certificates.includes(name))) return false;
   for (const [, pool] of state.pools.entries()) if (certificateNames(pool).includes(name)) return false;
   return true;

@@ -140,7 +140,7 @@ function namedRoutes(state: ReadonlyState, { listener: only, route: name }: Sele
   );
 }
 
-const selectedRoutes = (state: ReadonlyState, selection: Selection) =>
+export const selectedRoutes = (state: ReadonlyState, selection: Selection) =>
   namedRoutes(state, selection).filter(({ pool }) => pool !== selection.to && (selection.from ?? pool) === pool);
 
 /** A step is a percentage of what the other pools of the split leave. */

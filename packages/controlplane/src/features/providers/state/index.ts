@@ -13,7 +13,7 @@ import { applyProviderUpdate, withdrawMember } from './update.ts';
 
 export { rangeUsage } from './address-allocation.ts';
 export { listenerFailuresState } from './listener-failures.ts';
-export { resourceKey } from './reads.ts';
+export { isDefaultPool, resourceKey } from './reads.ts';
 export { type Problem, providerReportsState } from './reports.ts';
 export type { Endpoint, Resource } from './resources.ts';
 export { claimOwner } from './reviewer.ts';

@@ -32,3 +32,8 @@ export function readRejections(state: ReadonlyState, source?: Source): Rejection
 export function yieldsToConfiguration({ kind, claims }: SubmissionRow): boolean {
   return kind === 'pool' && claims.every(({ node }) => node !== undefined);
 }
+
+export function isDefaultPool(state: ReadonlyState, name: string): boolean {
+  const row = state.submissions.get(resourceKey({ kind: 'pool', name }));
+  return row !== undefined && yieldsToConfiguration(row);
+}
