@@ -6,6 +6,7 @@ import { get, type IncomingMessage } from 'node:http';
 import { dirname, join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { TestAuthority } from '@flotilla/dataplane/testing';
 import { freePorts, waitFor } from '@flotilla/shared/testing';
 import { Cluster, type ClusterNode, WEB_PORT } from '../harness/cluster.ts';
 import { flotilla, REPOSITORY } from '../harness/process.ts';
@@ -127,6 +128,44 @@ it.runIf(hasScript)('takes the prompt as the decision, and refuses an edit that 
   expect([await agreeAfter(() => apply(0, fileOf('unrelated'))), await weightOf('asked')]).toEqual([0, 100]);
 });
 
+it.runIf(hasScript)('asks before it replaces a secret of an app, and names the app to a script', async () => {
+  const set = (user: string) => ['secrets', 'set', 'admins', '--file', write(`${user}.txt`, `${user}:{SHA}x`)];
+  await run(0, ...set('ann'));
+  await apply(0, fileOf('payroll', { filters: [{ type: 'basic-auth', users: 'admins' }] }));
+  const command = `echo 'bob:{SHA}x' | ${REPOSITORY}flotilla secrets set admins --server ${node.api}`;
+  const child = spawn('script', ['-qec', command, '/dev/null']);
+  let output = '';
+  child.stdout.setEncoding('utf8').on('data', (chunk: string) => (output += chunk));
+  await waitFor('the prompt', () => /app payroll[^]*Continue\?/.test(output));
+  child.stdin.write('n\n');
+  expect((await once(child, 'close'))[0]).toBe(1);
+  expect(await run(0, ...set('bob'))).toMatch(/secret admins replaced\n[^]*This changes app payroll/);
+  await run(0, 'delete', 'app', 'payroll');
+});
+
+it('keeps the apps if a cluster file is applied with --exact', async () => {
+  await apply(0, fileOf('exact'));
+  await apply(0, write('cluster.json', SHARED), '--exact');
+  expect(await visit('exact.test')).toBe('b1');
+});
+
+it('prints Serving only for the hosts whose certificate the node has seen', async () => {
+  const [httpsPort] = await freePorts(1);
+  const certificates = [{ name: 'wiki', ...(await (await TestAuthority.create()).issue('wiki', ['wiki.test'])) }];
+  const fields = {
+    hosts: ['wiki.test', 'www.wiki.test'],
+    httpsPort: httpsPort! - (node.webPort - WEB_PORT),
+    certificates,
+    certificate: 'wiki',
+  };
+  const output = await apply(0, fileOf('wiki', fields));
+  expect(output).toContain(`Serving https://wiki.test:${httpsPort}/`);
+  expect(output).toContain(
+    `https://www.wiki.test:${httpsPort}/ is configured, but its certificate does not have that name`,
+  );
+  await run(0, 'delete', 'app', 'wiki');
+});
+
 it('prints a file for a running site, and applies it only with --take-over', async () => {
   await run(0, 'expose', 'old.test', '--to', backend('b2').address, '--http-port', `${WEB_PORT}`);
   const file = write('old.yaml', (await node.run('get', 'app', 'old.test')).stdout);
@@ -202,7 +241,9 @@ it('shifts, routes and deploys an app with two hosts', async () => {
   expect(await Promise.all(hosts.map((host) => visit(host)))).toEqual(['b4', 'b4']);
   await run(0, 'weight', 'pair-next/b3', '100');
   expect(await run(1, 'delete', 'route', 'web/pair')).toContain('app pair has one for each of its hosts');
-  await run(0, 'route', 'web/gone', '{ match: { host: pair.test, path: /gone }, respond: { status: 410 } }');
+  const gone = ['route', 'web/gone', '{ match: { host: pair.test, path: /gone }, respond: { status: 410 } }'];
+  expect(await run(1, ...gone)).toContain('add --change-apps pair');
+  expect(await run(0, ...gone, '--change-apps', 'pair')).toContain('This changes app pair');
   expect(await visit('pair.test', '/gone')).toBe(410);
   expect(await apply(1, fileOf('pair', { hosts, pools }))).toContain('/gone');
   await apply(0, fileOf('pair', { hosts, pools }), '--overwrite');

@@ -12,6 +12,8 @@ const TERMS: readonly (readonly [api: string | RegExp, cli: string])[] = [
   [/GET \/v1\/config\/history(?![/?])/, `${FLOTILLA} history`],
   ['GET /v1/apps lists', `${FLOTILLA} apps lists`],
   ['?takeOver=true', '--take-over'],
+  ['?changeApps=*', "--change-apps '*'"],
+  ['?changeApps=', '--change-apps '],
   ['an app has no ETag; use ifVersion instead of If-Match or If-None-Match', 'an app has no revision of its own'],
   [/\?edits=(merge|overwrite)/g, '--$1'],
   ['GET /v1/guards lists', `${FLOTILLA} guards lists`],

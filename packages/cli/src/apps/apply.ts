@@ -5,7 +5,16 @@ import { CliError } from '../cli-error.ts';
 import { type ApiClient, joinQueries } from '../client/index.ts';
 import { type ApiContext, apiContext, confirm } from '../command-base/index.ts';
 import { type ConfigFiles, isAppFile, originOf, rejectWarnings } from '../document/index.ts';
-import { awaitVerdict, followGuard, type GuardOptions, guardQuery, isRejected, whenWritten } from '../guards/index.ts';
+import {
+  awaitVerdict,
+  confirmedApps,
+  followGuard,
+  type GuardOptions,
+  guardQuery,
+  isRejected,
+  remarkAffected,
+  whenWritten,
+} from '../guards/index.ts';
 import { renderDiff } from '../output/diff.ts';
 import { colors, remark, renderValue, show, showDone } from '../output/index.ts';
 import {
@@ -68,7 +77,7 @@ async function preview(
   input: AppInput,
   options: Partial<AppApplyOptions>,
 ): Promise<AppDryRunResponse> {
-  const query = joinQueries(contentQuery(input, options), decisionQuery(options));
+  const query = joinQueries(contentQuery(input, options), decisionQuery(options), { changeApps: options.changeApps });
   const body = await input.withLocations(dryRunApps(client, await input.body(), query));
   // Other apps always stay, so they are no difference between the files and the cluster.
   const kept = body.kept.filter((path) => !/^apps\.[^.]+$/.test(path));
@@ -103,7 +112,7 @@ export async function applyApps(files: ConfigFiles, options: AppApplyOptions, co
   const context = apiContext(command);
   const { client, format } = context;
   const input = readInput(files, options);
-  const query = joinQueries({ wait: options.wait }, await guardQuery(client, options));
+  const query = joinQueries({ wait: options.wait }, await guardQuery(client, { ...options, changeApps: undefined }));
   // Keep stdout clean for JSON and YAML. A user who is prompted still sees the changes on stderr.
   const print = format === 'table' ? show : remark;
   const planned = await preview(client, input, options);
@@ -112,6 +121,7 @@ export async function applyApps(files: ConfigFiles, options: AppApplyOptions, co
   const isOpen = Object.keys(open).length > 0;
   const text = describe(planned);
   if (text !== '' && (format === 'table' || options.yes !== true || isOpen)) print(text);
+  remarkAffected(planned);
   rejectConflicts(planned.apps, options);
   const isNeeded = changesAnything(planned);
   if (options.dryRun === true) return showDone(format, isNeeded ? 'nothing was changed' : 'no changes', planned);
@@ -128,7 +138,10 @@ export async function applyApps(files: ConfigFiles, options: AppApplyOptions, co
     query: joinQueries(
       query,
       contentQuery(input, options),
-      { ifVersion: planned.version },
+      {
+        ifVersion: planned.version,
+        changeApps: options.yes === true ? options.changeApps : confirmedApps(planned, options),
+      },
       decisionQuery({ ...options, ...open }),
     ),
     yaml: JSON.stringify(await input.body()),
@@ -183,10 +196,13 @@ async function finish(run: Run, first: Result, { diff, kept }: AppDryRunResponse
   if (options.wait === 'commit' || !isKept(guard)) return stop();
   const waiting = { timeoutMs: options.timeout, print, printsReasons: format === 'table' };
   const orders = await awaitCertificates(client, input.apps, result.apps, waiting);
-  const ready = result.apps.filter(({ deferredRedirects }) =>
-    deferredRedirects.some((host) => !orders.hosts.has(host)),
+  const isIssued = (host: string): boolean => !orders.hosts.has(host);
+  const ready = result.apps.filter(
+    ({ deferredRedirects, interimCertificates, hosts }) =>
+      deferredRedirects.some(isIssued) ||
+      (interimCertificates !== undefined && hosts.some(({ host }) => isIssued(host))),
   );
-  const redirected = ready.length === 0 ? null : await addRedirects(run, ready, result.revision);
+  const redirected = ready.length === 0 ? null : await applyIssued(run, ready, result.revision);
   if (redirected !== null) {
     const apps = result.apps.map((app) => {
       const { deferredRedirects } = redirected.apps.find(({ name }) => name === app.name) ?? app;
@@ -207,7 +223,7 @@ async function finish(run: Run, first: Result, { diff, kept }: AppDryRunResponse
 }
 
 /** Applies the apps again, now that they have their certificates. Returns null if it is too late for that. */
-async function addRedirects({ context, input, options, query, print }: Run, ready: AppOutcome[], revision: number) {
+async function applyIssued({ context, input, options, query, print }: Run, ready: AppOutcome[], revision: number) {
   const { client } = context;
   const body = { apps: input.apps.filter(({ app }) => ready.some(({ name }) => name === app)) };
   // What others have changed during the wait must stay: their edits, and newer versions of these apps.
@@ -221,13 +237,17 @@ async function addRedirects({ context, input, options, query, print }: Run, read
     yaml: JSON.stringify(body),
   });
   const written = await whenWritten(client, writing, planned.revision);
-  print(`revision ${written.revision}: HTTP redirects to HTTPS`);
+  const hasRedirects = ready.some(({ deferredRedirects }) => deferredRedirects.length > 0);
+  print(
+    `revision ${written.revision}: ${hasRedirects ? 'HTTP redirects to HTTPS' : 'the previous certificate is removed'}`,
+  );
   return { apps: planned.apps, ...written };
 }
 
 export async function diffApps(files: ConfigFiles, options: Partial<AppApplyOptions>, command: Command): Promise<void> {
   const { client, format } = apiContext(command);
   const body = await preview(client, readInput(files, options), {});
+  remarkAffected(body);
   const text = describe(body);
   if (format !== 'table') show(renderValue(format, { ...body.diff, apps: body.apps }));
   else if (text !== '') show(text);

@@ -4,6 +4,7 @@ import { type ErrorDetail, FlotillaError } from '@flotilla/shared';
 import type { ApiClient } from '../client/index.ts';
 import { type ConfigFiles, refusal } from '../document/config-source.ts';
 import { withLocation } from '../document/locations.ts';
+import { type Affecting, remarkAffected } from '../guards/index.ts';
 import { type AppBody, AppInput } from './input.ts';
 import { OfflineCluster } from './offline-cluster.ts';
 import { dryRunApps } from './requests.ts';
@@ -16,10 +17,11 @@ export async function checkApps(
 ): Promise<DocumentCheck> {
   const input = new AppInput(files, expandEnv);
   const body = await input.body();
-  const found = await input.withLocations<Partial<DocumentCheck>>(
+  const found = await input.withLocations<Partial<DocumentCheck> & Affecting>(
     client === null ? checkOffline(body) : dryRunApps(client, body, ''),
   );
   input.warn(found.warnings ?? []);
+  remarkAffected(found);
   const notChecked = (found.notChecked ?? []).map((detail) => withLocation(input.locate(detail)));
   return { warnings: input.warnings, notChecked };
 }

@@ -3,7 +3,7 @@ import { type AppDryRunResponse, EXIT } from '@flotilla/shared';
 import { CliError } from '../cli-error.ts';
 import { type ApiClient, joinQueries } from '../client/index.ts';
 import { type ApiContext, confirm, confirmOnTerminal } from '../command-base/index.ts';
-import { type GuardOptions, guardQuery, showWritten, whenWritten } from '../guards/index.ts';
+import { type GuardOptions, guardQuery, remarkAffected, showWritten, whenWritten } from '../guards/index.ts';
 import { FLOTILLA } from '../invocation.ts';
 import { CERTIFICATE_WAIT_MS } from '../limits.ts';
 import { renderDiff } from '../output/diff.ts';
@@ -66,6 +66,7 @@ export async function rollBackApp(
   const print = format === 'table' && (options.dryRun === true || process.stdin.isTTY) ? show : remark;
   if (text !== '') print(text);
   remarkWarnings(planned);
+  remarkAffected(planned);
   rejectConflicts(planned.apps, options);
   if (planned.kept.length > 0) remark(`Not restored (to include this, add --exact):\n  ${planned.kept.join('\n  ')}`);
   if (options.dryRun === true) return showDone(format, planned.changed ? 'nothing was changed' : 'no changes', planned);
@@ -104,14 +105,15 @@ async function completeHttps(client: ApiClient, { apps, restores }: AppDryRunRes
   const { app } = await client.get('GET /v1/apps/:name', { params });
   const waiting = { timeoutMs: CERTIFICATE_WAIT_MS, print: remark, printsReasons: true };
   const { hosts, problems } = await awaitCertificates(client, [app], apps, waiting);
-  if (apps.every(({ deferredRedirects }) => deferredRedirects.every((host) => hosts.has(host))))
-    return { apps, problems };
+  const isDone = ({ deferredRedirects, interimCertificates }: (typeof apps)[number]): boolean =>
+    deferredRedirects.every((host) => hosts.has(host)) && (interimCertificates === undefined || hosts.size > 0);
+  if (apps.every(isDone)) return { apps, problems };
   // What others have changed during the wait must stay: their edits, and a newer version of the app.
   const current = await client.get('GET /v1/apps/:name', { params });
   if (current.revision > revision) return { apps, problems };
   const query = { wait: 'all', edits: 'merge', ifVersion: current.version };
   const { body } = await client.call('POST /v1/apps/:name/rollback', { params, query, body: { revision: restores } });
-  remark(`revision ${body.revision}: HTTP redirects to HTTPS`);
+  remark(`revision ${body.revision}: the new certificates are in use`);
   return { apps: body.apps, problems };
 }
 

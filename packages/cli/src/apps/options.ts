@@ -4,7 +4,7 @@ import { InvalidArgumentError, Option } from 'commander';
 export const APP_NAME = /^[a-z0-9][a-z0-9-]*$/;
 
 export const takeOverOption = (): Option =>
-  new Option('--take-over', 'let an app replace routes, pools and certificates that belong to no app');
+  new Option('--take-over', 'let an app take hosts, addresses, pools and certificates from what is no app');
 
 /** The name becomes part of a URL path, where an empty one or `..` would select another resource. */
 export const appOption = (description: string): Option =>

@@ -1,7 +1,7 @@
-/** Finds out whether clients get an app after a change. A URL counts as served only if nothing was seen against it. */
+/** Finds out whether clients get an app after a change. A URL counts as served only if a node has visited it. */
 import { type AppOutcome, type AppSummary, type ConfigDiff, type NodeStatus, oneLine } from '@flotilla/shared';
 import { type App, covers, DEFAULT_PORTS, isForHost } from '@flotilla/shared/apps';
-import { type ApiClient, LOCAL_READ } from '../client/index.ts';
+import { type ApiClient, ApiError, LOCAL_READ } from '../client/index.ts';
 import type { ApiContext } from '../command-base/index.ts';
 import { backendLine, readBackends, waitForCertificate } from '../expose/reports.ts';
 import { FLOTILLA } from '../invocation.ts';
@@ -87,8 +87,10 @@ export async function reportHosts(
   const faults = await listenerFaults(client, apps, revision);
   const { node } = await client.get('GET /v1/status');
   let serving = true;
-  for (const app of apps)
+  for (const app of apps) {
+    const visits = await visitsOf(client, app.name);
     for (const { host, url } of app.hosts) {
+      const seen = visits.find((visit) => visit.host === host)?.obstacle;
       const down = app.pools.filter((pool) => !working.has(pool));
       const obstacle = [
         url === null && 'has no routes, because an edit has removed them',
@@ -97,6 +99,7 @@ export async function reportHosts(
           'is configured, but only containers reach it, because its port is not published',
         uncertified.has(host) && 'is served once its certificate is issued',
         faults.length > 0 && 'is configured, but a listener does not work',
+        typeof seen === 'string' && `is configured, but ${seen}`,
         app.isInMaintenance && 'is in maintenance',
         down.length > 0 && `is configured, but no backend of pool ${down.join(', ')} is up and in service`,
       ].find((text) => text !== false);
@@ -104,7 +107,18 @@ export async function reportHosts(
       const shown = url ?? host;
       if (format === 'table') show(oneLine(obstacle === undefined ? `Serving ${shown}` : `${shown} ${obstacle}`));
     }
+  }
   return { serving, problems, faults };
+}
+
+async function visitsOf(client: ApiClient, name: string) {
+  try {
+    return (await client.get('GET /v1/apps/:name/visits', { params: { name }, query: LOCAL_READ })).items;
+  } catch (error) {
+    // A node of version 0.7.0 makes no visits.
+    if (error instanceof ApiError && error.code === 'NOT_FOUND') return [];
+    throw error;
+  }
 }
 
 /** The URL has the port of the container's host if there is one, and otherwise that of the listener. */

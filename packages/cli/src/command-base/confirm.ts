@@ -1,5 +1,7 @@
 /** Confirmation prompts for commands that change the cluster. */
+import { openSync } from 'node:fs';
 import { createInterface } from 'node:readline/promises';
+import { ReadStream } from 'node:tty';
 import { EXIT } from '@flotilla/shared';
 import { CliError } from '../cli-error.ts';
 import { writeError } from '../output/index.ts';
@@ -10,9 +12,28 @@ export async function confirmOnTerminal(question: string, { yes }: { readonly ye
   if (!(await confirm(question))) throw new CliError(EXIT.failure, 'nothing was changed');
 }
 
-export async function confirm(question: string): Promise<boolean> {
-  if (!process.stdin.isTTY) throw new CliError(EXIT.usage, 'cannot ask for confirmation without a terminal; use --yes');
-  const terminal = createInterface({ input: process.stdin, output: process.stderr });
+/** Is for commands that read their data from a pipe, so it asks the controlling terminal. Without one, it asks nobody. */
+export async function confirmBesidePipe(question: string): Promise<void> {
+  if (process.stdin.isTTY) return confirmOnTerminal(question, {});
+  const input = openTerminal();
+  try {
+    if (input !== null && !(await confirm(question, input))) throw new CliError(EXIT.failure, 'nothing was changed');
+  } finally {
+    input?.destroy();
+  }
+}
+
+function openTerminal(): ReadStream | null {
+  try {
+    return new ReadStream(openSync('/dev/tty', 'r'));
+  } catch {
+    return null;
+  }
+}
+
+export async function confirm(question: string, input: ReadStream = process.stdin): Promise<boolean> {
+  if (!input.isTTY) throw new CliError(EXIT.usage, 'cannot ask for confirmation without a terminal; use --yes');
+  const terminal = createInterface({ input, output: process.stderr });
   // Treat Ctrl-C and Ctrl-D as "no".
   const { promise: left, resolve } = Promise.withResolvers<string>();
   const leave = (): void => {

@@ -1,6 +1,7 @@
 /** The checks of `flotilla validate`, which recognizes node settings by their keys. */
 import { checkDocument, type DocumentCheck } from '@flotilla/node';
 import type { ApiClient } from '../client/index.ts';
+import { type Affecting, remarkAffected } from '../guards/index.ts';
 import { type ConfigFiles, ConfigSource, printWarnings, readConfigFiles } from './config-source.ts';
 import { checkSettingsFile, isSettingsFile } from './settings-file.ts';
 
@@ -11,10 +12,11 @@ export function checkFile(files: ConfigFiles, client: ApiClient | null, expandEn
 
 async function validate(source: ConfigSource, client: ApiClient | null): Promise<DocumentCheck> {
   const yaml = client === null ? '' : JSON.stringify(await source.canonical());
-  const found = await source.withLocations<Partial<DocumentCheck>>(
+  const found = await source.withLocations<Partial<DocumentCheck> & Affecting>(
     client === null ? checkDocument(source.document) : client.dryRun('PUT /v1/config', { yaml }),
   );
   source.warn(found.warnings ?? []);
+  remarkAffected(found);
   return { warnings: source.warnings, notChecked: found.notChecked ?? [] };
 }
 

@@ -1,5 +1,5 @@
 /** Keeps `expose` away from the hosts, listeners and certificates of apps, whose next `apply` would undo its change. */
-import { EXIT } from '@flotilla/shared';
+import { type AppSummary, EXIT } from '@flotilla/shared';
 import { CliError } from '../cli-error.ts';
 import { type ApiClient, ApiError } from '../client/index.ts';
 import { FLOTILLA } from '../invocation.ts';
@@ -7,13 +7,18 @@ import { FLOTILLA } from '../invocation.ts';
 /** Maps the names of what apps own to those apps. */
 export type AppOwners = Readonly<Record<'listeners' | 'certificates', ReadonlyMap<string, string>>>;
 
-/** Throws if the host belongs to an app. */
-export async function checkApps(client: ApiClient, host: string): Promise<AppOwners> {
+export async function listApps(client: ApiClient): Promise<readonly AppSummary[]> {
   const { items } = await client.get('GET /v1/apps').catch((error: unknown) => {
     // An older node has no apps.
     if (error instanceof ApiError && error.code === 'NOT_FOUND') return { items: [] };
     throw error;
   });
+  return items;
+}
+
+/** Throws if the host belongs to an app. */
+export async function checkApps(client: ApiClient, host: string): Promise<AppOwners> {
+  const items = await listApps(client);
   const owner = items.find(({ hosts }) => hosts.some((item) => item.host === host))?.name;
   if (owner !== undefined)
     throw new CliError(

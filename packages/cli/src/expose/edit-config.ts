@@ -2,7 +2,8 @@
 import type { DryRunResponse } from '@flotilla/shared';
 import type { Document } from '@flotilla/shared/apps';
 import { type ApiClient, ApiError, joinQueries } from '../client/index.ts';
-import { whenWritten } from '../guards/index.ts';
+import { remarkAffected, whenWritten } from '../guards/index.ts';
+import { listApps } from './app-hosts.ts';
 import type { Edit } from './site.ts';
 
 /** After a concurrent change, the edit is computed again from the new revision. */
@@ -26,12 +27,18 @@ export async function editConfig<E extends Omit<Edit, 'pool'>>(
   for (let attempt = 1; ; attempt++) {
     const { body: current, revision } = await client.call('GET /v1/config');
     const edit = await change(current);
-    const request = { body: edit.document, ifMatch: revision ?? '0' };
+    // Without `keep`, the server would take the document as a wish to replace the apps too.
+    const query = (await listApps(client)).length > 0 ? 'keep=apps' : '';
+    const request = { body: edit.document, ifMatch: revision ?? '0', query };
     try {
       const preview = await client.dryRun('PUT /v1/config', request);
       if (!preview.changed || !(await review(edit, preview)))
         return { edit, preview, revision: preview.revision, isWritten: false, isGuarded: false };
-      const writing = client.call('PUT /v1/config', { ...request, query: joinQueries({ wait: 'all' }, guardQuery) });
+      remarkAffected(preview);
+      const writing = client.call('PUT /v1/config', {
+        ...request,
+        query: joinQueries({ wait: 'all' }, query, guardQuery),
+      });
       const body = await whenWritten(client, writing, preview.revision);
       return { edit, preview, revision: body.revision, isWritten: true, isGuarded: body.guarded === true };
     } catch (error) {

@@ -17,6 +17,7 @@ import { type Change, reportOutcome } from '../outcome/index.ts';
 import { exitAfterOutput, type OutputFormat, remark, show, showDone, showProgress } from '../output/index.ts';
 import { Deadline, NotYet, waitFor } from '../wait.ts';
 import { type GuardOptions, readGuards } from './options.ts';
+import { type Affecting, remarkAffected } from './affected-apps.ts';
 import { detachedText, isStoppedShort, progressText, resultText } from './text.ts';
 
 const POLL_MS = 250;
@@ -261,7 +262,7 @@ export async function whenWritten(
  * Prints the result of a write, and that of its guard if it has one. Given a `diff` or `concerns`, it also reports pools
  * that cannot serve. JSON and YAML get a single document.
  */
-export async function showWritten<Result extends Written & Pick<Change, 'diff'>>(
+export async function showWritten<Result extends Written & Affecting & Pick<Change, 'diff'>>(
   context: ApiContext,
   sentence: string,
   written: Result,
@@ -270,6 +271,8 @@ export async function showWritten<Result extends Written & Pick<Change, 'diff'>>
   const { client, format } = context;
   const { concerns, appOf, wait } = options;
   if (format === 'table') show(sentence);
+  // A write with a diff has shown the apps in its preview.
+  if (written.diff === undefined) remarkAffected(written);
   const guard = await awaitVerdict(context, written, options);
   const isChecked = (written.diff ?? concerns) !== undefined && wait !== 'commit';
   let problems = isRejected(guard) ? guard?.evidence : undefined;

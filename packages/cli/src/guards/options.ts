@@ -15,6 +15,7 @@ export interface GuardOptions {
   readonly maxLatency?: number;
   readonly max4xx?: number;
   readonly requireHealthy?: boolean;
+  readonly changeApps?: string | undefined;
   /** With `commit`, the command does not wait for a guard. */
   readonly wait?: string;
   /** Set if the applied file equals the cluster's configuration, so the verdicts of current guards apply to the file. */
@@ -42,6 +43,10 @@ export function withGuardOptions(command: Command): Command {
 
 export function withLimitOptions(command: Command): Command {
   return command
+    .option(
+      '--change-apps <list>',
+      'the apps that this may change although it does not name them, separated by commas, or * for all',
+    )
     .option('--max-latency <time>', `more responses that take longer count as harm: ${LATENCIES.join(', ')}`, latency)
     .option('--max-4xx <percent>', 'a rise of 4xx responses above this share counts as harm', percent)
     .addOption(healthyOption());
@@ -61,6 +66,10 @@ function percent(text: string): number {
 
 /** Returns the query of a write. Throws if the cluster cannot guard it as requested. */
 export async function guardQuery(client: ApiClient, options: GuardOptions): Promise<string> {
+  return joinQueries(await watchQuery(client, options), { changeApps: options.changeApps });
+}
+
+async function watchQuery(client: ApiClient, options: GuardOptions): Promise<string> {
   await checkWatch(client, options);
   const { guard, confirmWithin, maxLatency, max4xx } = options;
   const query = joinQueries({

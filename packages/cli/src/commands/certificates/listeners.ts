@@ -13,7 +13,14 @@ import { CliError } from '../../cli-error.ts';
 import { type ApiClient, joinQueries } from '../../client/index.ts';
 import { apiCommand, apiContext, waitOption } from '../../command-base/index.ts';
 import { readText } from '../../files.ts';
-import { type GuardOptions, guardQuery, isRejected, showWritten, withGuardOptions } from '../../guards/index.ts';
+import {
+  confirmAffected,
+  type GuardOptions,
+  guardQuery,
+  isRejected,
+  showWritten,
+  withGuardOptions,
+} from '../../guards/index.ts';
 import { examples } from '../../invocation.ts';
 import { certificateText, colors, remark, renderList, show, showDone } from '../../output/index.ts';
 
@@ -25,19 +32,24 @@ export function putCommand(): Command {
     .argument('<name>', 'name of the certificate in the configuration')
     .argument('<files...>', 'PEM files, in any order: certificate, intermediate certificates, private key')
     .option('--authority', 'upload a CA certificate without a key, to verify clients or backends')
+    .option('-y, --yes', 'do not ask if apps use the certificate (implied without a terminal)')
     .addOption(waitOption());
   return withGuardOptions(put)
     .action(
-      async (name: string, files: string[], options: { authority?: boolean } & GuardOptions, command: Command) => {
+      async (
+        name: string,
+        files: string[],
+        options: { authority?: boolean; yes?: boolean } & GuardOptions,
+        command: Command,
+      ) => {
         const context = apiContext(command);
         const { client } = context;
         const certificate = assemble(name, files, options.authority === true);
         const { certPem, keyPem } = certificate;
-        const { body } = await client.call('PUT /v1/certificates/:name', {
-          params: { name },
-          query: joinQueries({ wait: options.wait }, await guardQuery(client, options)),
-          body: { name, certPem, keyPem },
-        });
+        const query = joinQueries({ wait: options.wait }, await guardQuery(client, options));
+        const request = { params: { name }, query, body: { name, certPem, keyPem } };
+        await confirmAffected(() => client.dryRun('PUT /v1/certificates/:name', request), options);
+        const { body } = await client.call('PUT /v1/certificates/:name', request);
         const guard = await showWritten(
           context,
           `revision ${body.revision}: certificate ${name}: ${certificateText(certPem)}`,

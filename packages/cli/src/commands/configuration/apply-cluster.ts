@@ -17,7 +17,15 @@ import {
   rejectWarnings,
   renewComment,
 } from '../../document/index.ts';
-import { type GuardOptions, guardQuery, isRejected, showWritten, whenWritten } from '../../guards/index.ts';
+import {
+  confirmedApps,
+  type GuardOptions,
+  guardQuery,
+  isRejected,
+  remarkAffected,
+  showWritten,
+  whenWritten,
+} from '../../guards/index.ts';
 import { FLOTILLA } from '../../invocation.ts';
 import { colors, remark, renderValue, show, showDone } from '../../output/index.ts';
 import {
@@ -56,7 +64,7 @@ export async function applyClusterFile(files: ConfigFiles, options: ApplyOptions
   const { source, others, merge, decision } = proposal;
   if (decision.action === 'refuse' && decision.refusal === 'no-base')
     throw refusalError({ reason: 'no-base', path: files.path, paths: [] });
-  const guarding = await guardQuery(client, options);
+  const guarding = await guardQuery(client, { ...options, changeApps: undefined });
   // Keep stdout clean for JSON and YAML. A user who is prompted still sees the changes on stderr.
   const print = format === 'table' ? show : remark;
   await printConcurrentChanges(proposal, print);
@@ -78,6 +86,7 @@ export async function applyClusterFile(files: ConfigFiles, options: ApplyOptions
   const isEqual = others === undefined && (body.kept ?? []).length === 0;
   if (changes !== '' && (format === 'table' || options.yes !== true))
     print(others === undefined ? changes : `Changes in this file:\n${changes}`);
+  remarkAffected(body);
   if (options.dryRun === true) return showDone(format, changes === '' ? 'no changes' : 'nothing was changed', body);
   if (refusal !== null) throw refusalError(refusal);
   const advance = (result: number, guard?: 'undecided') =>
@@ -92,7 +101,8 @@ export async function applyClusterFile(files: ConfigFiles, options: ApplyOptions
   }
   if (options.yes !== true && !(await confirm(questionOf(proposal, conflicts))))
     throw new CliError(EXIT.failure, 'nothing was changed');
-  const writing = write(client, proposal, joinQueries({ wait: options.wait }, guarding, query), body);
+  const changeApps = options.yes === true ? options.changeApps : confirmedApps(body, options);
+  const writing = write(client, proposal, joinQueries({ wait: options.wait, changeApps }, guarding, query), body);
   const written = await source.withLocations(whenWritten(client, writing, body.revision), merge);
   const guard = await showWritten(context, `revision ${written.revision}`, { ...written, diff: body.diff }, options);
   // The file keeps its revision comment, so that its corrected version does not conflict with the undo.
@@ -104,10 +114,10 @@ export async function applyClusterFile(files: ConfigFiles, options: ApplyOptions
 }
 
 async function dryRunWith(client: ApiClient, proposal: Proposal, options: ApplyOptions): Promise<DryRunResult> {
-  const query = joinQueries(forceQuery(options), options.exact === true ? '' : keepQuery(proposal));
-  const result = await dryRun(client, proposal, query);
+  const query = joinQueries(forceQuery(options), keepQuery(proposal, options.exact));
+  const result = await dryRun(client, proposal, query, options);
   if (options.overwrite !== true || doubtfulOf(proposal, result).length === 0) return result;
-  return dryRun(client, proposal, joinQueries(query, 'keepDoubtful=false'));
+  return dryRun(client, proposal, joinQueries(query, 'keepDoubtful=false'), options);
 }
 
 const forceQuery = ({ force }: Choices): string => (force === true ? 'force=true' : '');
@@ -255,6 +265,7 @@ export async function diffClusterFile(files: ConfigFiles, options: DiffOptions, 
   const previewed = await dryRun(client, proposal, keepQuery(proposal));
   const { body } = previewed;
   const changes = await preview(proposal, body);
+  remarkAffected(body);
   const refusal = await refusalOf(client, proposal, previewed, { yes: true });
   if (refusal !== null) remark(colors.yellow(`warning: apply --yes would fail: ${refusalText(refusal)}`));
   const hidesDifferences = changes === '' && (others !== undefined || (body.kept ?? []).length > 0);

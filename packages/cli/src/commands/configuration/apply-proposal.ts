@@ -12,6 +12,7 @@ import {
   NO_ORIGIN,
   readFileBase,
 } from '../../document/index.ts';
+import type { GuardOptions } from '../../guards/index.ts';
 import { colors, remark } from '../../output/index.ts';
 
 /** What `apply` and `diff` send to the cluster. */
@@ -58,7 +59,7 @@ export async function prepare(client: ApiClient, files: ConfigFiles, options: Pr
     merge: merged && { merged, own },
     own,
     yaml: JSON.stringify(merged ?? own),
-    hasApps: options.exact !== true && (await hasApps(client)),
+    hasApps: await hasApps(client),
   };
 }
 
@@ -73,7 +74,8 @@ async function hasApps(client: ApiClient): Promise<boolean> {
 }
 
 /** Returns the query parameters that make the server keep apps, renewed certificates, rotated secrets and backend states. */
-export function keepQuery({ decision, others, base, hasApps }: Proposal): string {
+export function keepQuery({ decision, others, base, hasApps }: Proposal, isExact = false): string {
+  if (isExact) return hasApps ? 'keep=apps' : '';
   // A merged document has the current values, except where the file changes them. Secrets are the exception,
   // because only the server can compare their values.
   const isMerged = decision.action === 'merge' || (decision.action === 'replace' && decision.isMerged);
@@ -115,10 +117,18 @@ export interface DryRunResult {
 }
 
 /** Asks the cluster what the document would change, without applying it. */
-export async function dryRun(client: ApiClient, proposal: Proposal, query: string): Promise<DryRunResult> {
+export async function dryRun(
+  client: ApiClient,
+  proposal: Proposal,
+  query: string,
+  { changeApps }: GuardOptions = {},
+): Promise<DryRunResult> {
   const { source, merge, yaml } = proposal;
   try {
-    const previewing = client.dryRun('PUT /v1/config', { query: joinQueries(query, inputQuery(proposal)), yaml });
+    const previewing = client.dryRun('PUT /v1/config', {
+      query: joinQueries(query, inputQuery(proposal), { changeApps }),
+      yaml,
+    });
     return { body: await source.withLocations(previewing, merge), query };
   } catch (error) {
     const isTooOld =
@@ -134,8 +144,11 @@ export async function dryRun(client: ApiClient, proposal: Proposal, query: strin
 /** Prints the kept values and the warnings of a dry run. Returns the rendered diff, or '' if nothing changes. */
 export async function preview(
   { source, merge }: Proposal,
-  { kept = [], warnings, diff }: DryRunResponse,
+  { kept: all = [], warnings, diff }: DryRunResponse,
 ): Promise<string> {
+  const { apps = [], kept = [] } = Object.groupBy(all, (path) => (path.startsWith('apps.') ? 'apps' : 'kept'));
+  if (apps.length > 0)
+    remark(`Keeping the apps that the file does not have:\n${apps.map((path) => `  ${path}`).join('\n')}`);
   if (kept.length > 0)
     remark(`Keeping the current values (add --exact to replace them):\n${kept.map((path) => `  ${path}`).join('\n')}`);
   source.warn(warnings, merge);

@@ -5,7 +5,7 @@ import { appOption, type DecisionOptions, loadOperateApp, takeOverOption } from 
 import { CliError } from '../../cli-error.ts';
 import { type ApiClient, ApiError, joinQueries } from '../../client/index.ts';
 import { apiCommand, apiContext, confirm, waitOption, wholeNumber } from '../../command-base/index.ts';
-import { type GuardOptions, guardQuery, showWritten, withGuardOptions } from '../../guards/index.ts';
+import { type GuardOptions, guardQuery, remarkAffected, showWritten, withGuardOptions } from '../../guards/index.ts';
 import { examples } from '../../invocation.ts';
 import { remark, remarkWarnings, show, showDone } from '../../output/index.ts';
 
@@ -59,6 +59,7 @@ export function rollbackCommand(): Command {
       const print = format === 'table' && (options.dryRun === true || process.stdin.isTTY) ? show : remark;
       if (changes !== '') print(changes);
       remarkWarnings(preview);
+      remarkAffected(preview);
       if (left !== '') remark(`Not restored (to include this, add --exact):\n${left}`);
       if (options.dryRun === true)
         return showDone(format, changes === '' ? 'no changes' : 'nothing was changed', preview);

@@ -6,7 +6,7 @@ import { CliError } from '../../cli-error.ts';
 import { joinQueries } from '../../client/index.ts';
 import { apiCommand, apiContext, waitOption } from '../../command-base/index.ts';
 import { readDocument } from '../../document/index.ts';
-import { type GuardOptions, guardQuery, showWritten, withGuardOptions } from '../../guards/index.ts';
+import { confirmAffected, type GuardOptions, guardQuery, showWritten, withGuardOptions } from '../../guards/index.ts';
 import { examples } from '../../invocation.ts';
 import { checkNames } from './config.ts';
 
@@ -23,12 +23,13 @@ function setCommand(): Command {
   const set = apiCommand('set', 'Create or replace a secret, with the text of a file or of standard input')
     .argument('<name>', 'name of the secret')
     .option('--file <file>', 'file that contains the value (default: standard input)')
+    .option('-y, --yes', 'do not ask if apps use the secret (implied without a terminal)')
     .addOption(waitOption());
   return (
     withGuardOptions(set)
       // The default error message would repeat the extra argument, which is probably the value.
       .allowExcessArguments()
-      .action(async (name: string, options: { file?: string } & GuardOptions, command: Command) => {
+      .action(async (name: string, options: { file?: string; yes?: boolean } & GuardOptions, command: Command) => {
         if (command.args.length > 1 || name.includes('='))
           throw new CliError(
             EXIT.usage,
@@ -37,11 +38,10 @@ function setCommand(): Command {
         checkNames([name]);
         const context = apiContext(command);
         const { client } = context;
-        const { body } = await client.call('PUT /v1/secrets/:name', {
-          params: { name },
-          query: joinQueries({ wait: options.wait }, await guardQuery(client, options)),
-          body: { value: readValue(options.file ?? '-') },
-        });
+        const query = joinQueries({ wait: options.wait }, await guardQuery(client, options));
+        const request = { params: { name }, query, body: { value: readValue(options.file ?? '-') } };
+        await confirmAffected(() => client.dryRun('PUT /v1/secrets/:name', request), options);
+        const { body } = await client.call('PUT /v1/secrets/:name', request);
         const result = body.created ? 'created' : body.changed ? 'replaced' : 'unchanged';
         await showWritten(context, `revision ${body.revision}: secret ${name} ${result}`, body, {
           ...options,

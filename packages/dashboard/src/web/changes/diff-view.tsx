@@ -17,6 +17,12 @@ const WARNINGS_FIRST_COUNT = 5;
 const VALUE_MAX_CHARS = 400;
 const SIGNS = { added: '+', removed: '−', changed: '~', moved: '↕' } as const;
 
+/** Returns the warnings of a dry run, after its effects on apps. */
+export const warningsOf = ({ warnings, affectedApps = [] }: DryRunResponse): DryRunResponse['warnings'] => [
+  ...affectedApps.map(({ name, effects }) => ({ path: `app ${name}`, message: effects.join('; ') })),
+  ...warnings,
+];
+
 function Certificate({ pem }: { pem: string }) {
   const [described, setDescribed] = useState({ pem: '', text: '' });
   useEffect(() => {

@@ -10,7 +10,7 @@ import { Time } from '../ui/labels.tsx';
 import { clearError, showError } from '../ui/notifications.tsx';
 import { LoadState } from '../ui/page.tsx';
 import { changeConfig } from './change-config.ts';
-import { DiffView } from './diff-view.tsx';
+import { warningsOf, DiffView } from './diff-view.tsx';
 
 const REVISIONS_STEP_COUNT = 20;
 /** The cluster stores no more than this. */
@@ -25,7 +25,7 @@ async function rollBack(revision: number): Promise<void> {
   clearError();
   const preview = await request('POST /v1/config/rollback', { body, query: { dryRun: true } }).catch(showError);
   if (preview === undefined || !('diff' in preview) || pageName.peek() !== page) return;
-  const { changed, diff, warnings, revision: current } = preview;
+  const { changed, diff, revision: current } = preview;
   const form = await confirm({
     title: `Roll back to revision ${revision}?`,
     body: (
@@ -35,7 +35,7 @@ async function rollBack(revision: number): Promise<void> {
             ? 'This reverts all later changes on all nodes, including those made by others. Renewed certificates and backend states are kept.'
             : 'Apart from renewed certificates and backend states, which are kept, the current configuration is the same as in that revision.'}
         </p>
-        <DiffView diff={diff} warnings={warnings} />
+        <DiffView diff={diff} warnings={warningsOf(preview)} />
       </>
     ),
     action: changed ? 'Roll back' : 'OK',

@@ -1,7 +1,7 @@
 /** Applies or discards a draft, each after a confirmation. */
 import { request } from '../../api/client.ts';
 import { changeConfig } from '../../changes/change-config.ts';
-import { DiffView } from '../../changes/diff-view.tsx';
+import { DiffView, warningsOf } from '../../changes/diff-view.tsx';
 import { pageName } from '../../shell/location.ts';
 import { confirm } from '../../ui/dialog.tsx';
 import { clearError, perform } from '../../ui/notifications.tsx';
@@ -25,7 +25,7 @@ export async function applyDraft(draft: Draft, { hasGuards, defaultWatchMs }: Ru
   const body = (
     <>
       <p>These changes will be applied on all nodes:</p>
-      <DiffView diff={result.diff} warnings={result.warnings} />
+      <DiffView diff={result.diff} warnings={warningsOf(result)} />
       {/^ *#/m.test(yaml) && <p class="hint">The cluster stores the values, but not comments or formatting.</p>}
       {hasGuards && <GuardFields defaultWatchMs={defaultWatchMs} />}
     </>
