@@ -99,6 +99,14 @@ settings.guard: |
   # Watch each change for a minute, and undo it if it causes errors or slow responses.
   guard: { watchMs: 1m, maxLatencyMs: 500 }
 
+settings.acme: |
+  # Order the certificates of new sites from the company's CA.
+  acme: { directory: 'https://ca.example.com/acme/directory', email: ops@example.com }
+
+settings.acme.eab: |
+  # The secret "eab-key" holds the HMAC key of the account.
+  acme: { directory: 'https://acme.example.net/directory', eab: { keyId: flotilla, secret: eab-key } }
+
 settings.notify[]: |
   # Report problems to the Slack webhook whose URL is in the secret "pager".
   notify:
