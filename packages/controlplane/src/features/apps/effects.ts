@@ -32,8 +32,15 @@ interface Socket {
 
 const change = (text: string): Found => ({ kind: 'change', text });
 
-const hasExpired = (row: StoredCertificate | undefined): boolean =>
-  (certificateFacts(row?.certPem ?? '')?.notAfterMs ?? Infinity) < Date.now();
+/** The clock of a CA may be this far ahead. */
+const CLOCK_SKEW_MS = 60_000;
+
+/** Returns why clients refuse a certificate at this time, or null. */
+function dateFault(row: StoredCertificate | undefined): string | null {
+  const { notBeforeMs = 0, notAfterMs = Infinity } = certificateFacts(row?.certPem ?? '') ?? {};
+  if (notAfterMs < Date.now()) return 'has expired';
+  return notBeforeMs > Date.now() + CLOCK_SKEW_MS ? 'is not valid yet' : null;
+}
 
 /** The settings of a listener that decide who is let in. Timeouts and limits belong to the cluster. */
 function rulesOf(row: StoredListener) {
@@ -206,8 +213,8 @@ class Comparison {
       serverNames(row).some((name) => name === host || name === wildcardOf(host)),
     );
     if (wasValid && !isValid) return yield change(`gets certificate ${newName}, which is not valid for it`);
-    if (hasExpired(newRow) && !hasExpired(oldRow))
-      return yield change(`gets certificate ${newName}, which has expired`);
+    const fault = dateFault(oldRow) === null ? dateFault(newRow) : null;
+    if (fault !== null) return yield change(`gets certificate ${newName}, which ${fault}`);
     const isSuccessor =
       oldName === newName || (positionOn(after, oldName) === -1 && !this.#ownerOf('certificate', oldName));
     // An order at another CA, or under another name, has nothing to present until it is issued.

@@ -75,12 +75,15 @@ it('names the apps of a rotated secret and of a renewed certificate, and refuses
   );
 });
 
-it('refuses an expired certificate as a renewal', async () => {
+it.for<[string, number]>([
+  ['has expired', -7],
+  ['is not valid yet', 7],
+])('refuses as a renewal a certificate that %s', async ([fault, days]) => {
   log.apply(appOf('shop', { certificates: [shop] }));
-  vi.useFakeTimers({ toFake: ['Date'], now: Date.now() - 7 * DAY_MS });
-  const expired = await certificateOf('shop', 'shop.test');
+  vi.useFakeTimers({ toFake: ['Date'], now: Date.now() + days * DAY_MS });
+  const certificate = await certificateOf('shop', 'shop.test');
   vi.useRealTimers();
-  expect(refusalOf(() => put('certificate', 'shop', expired))).toContain('certificate shop, which has expired');
+  expect(refusalOf(() => put('certificate', 'shop', certificate))).toContain(`certificate shop, which ${fault}`);
 });
 
 it('needs a decision to remove a virtual address at which an app is served, but not to add one', () => {
@@ -113,6 +116,7 @@ it.for<[object, string, string]>([
   [{ match: { host: '*.test' }, respond: { status: 200 } }, 'shop.test', 'from the route for *.test'],
   [{ respond: { status: 404 } }, 'shop.test', 'accepted'],
   [{ match: { hostRegex: '^pr-' }, pool: 'old' }, 'shop.test', 'accepted'],
+  [{ match: { hostRegex: '^pr-' }, pool: 'old' }, 'pr-1.test', 'from a route for ^pr- of listener http'],
   [{ pool: 'old' }, 'shop.localhost', 'accepted'],
 ])('behind the route %j, a new app for %s: %s', ([route, host, text]) => {
   log.applyCluster(clusterWith([route]));

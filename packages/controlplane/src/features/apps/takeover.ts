@@ -60,8 +60,9 @@ function widerSite({ state, routes }: Batch, host: string, listener: string): st
     if (own.length > 0 && state.appClaims.has(keyOf('host', site))) return undefined;
     const main = own.find((route) => !isConditional(route));
     if (site !== '*' && main !== undefined) return `the route for ${site} of listener ${listener}`;
-    if (own.some((route) => (route.pool ?? route.files) && mayMatch(route, host)))
-      return `a route for ${site === '*' ? 'all hosts' : site} of listener ${listener}`;
+    const taker = own.find((route) => (route.pool ?? route.files) && mayMatch(route, host));
+    const hosts = taker?.match.hostRegex ?? (site === '*' ? 'all hosts' : site);
+    if (taker !== undefined) return `a route for ${hosts} of listener ${listener}`;
   }
   return undefined;
 }
