@@ -169,6 +169,7 @@ export const REQUESTS: readonly RecordedRequest[] = [
   ['DELETE', '/v1/apps/{shop}/maintenance?wait=commit', 200],
   ['GET', '/v1/apps', 200],
   ['GET', '/v1/apps/{shop}', 200],
+  ['GET', '/v1/apps/{shop}/visits', 200],
   ['DELETE', '/v1/apps/{shop}?wait=commit', 200],
   ['POST', '/v1/apps/{shop}/rollback?dryRun=true', 200, { body: {} }],
 ];

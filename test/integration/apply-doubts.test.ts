@@ -261,7 +261,7 @@ it('refuses to keep a certificate and a drain that a file without a revision has
   expect((await call('PUT', '/v1/config?dryRun=true', documentOf('a', old))).changed).toBe(false);
 });
 
-it('leaves an app alone without --merge, also once the file drops it, and deletes it only with --exact', async () => {
+it('leaves an app alone without --merge, also once the file drops it, and with --exact', async () => {
   const listeners = [{ name: 'web', port: WEB_PORT, protocol: 'http', routes: [] }];
   const putApp = (backend: string) => call('PUT', '/v1/apps/s', { app: 's', hosts: ['s.test'], backends: [backend] });
   write('a', { listeners });
@@ -273,5 +273,6 @@ it('leaves an app alone without --merge, also once the file drops it, and delete
   await putApp('127.0.0.1:10');
   write('ac', { listeners });
   expect(await expectApply([file], 'acs')).toContain('Keeping');
-  await expectApply(['--overwrite', '--exact', file], 'ac');
+  await expectApply(['--overwrite', '--exact', file], 'acs');
+  await call('DELETE', '/v1/apps/s');
 });

@@ -333,8 +333,11 @@ describe.skipIf(!['pebble', 'certbot', 'psql', 'setpriv'].every(has) || postgres
       // psql cannot choose its source address.
       const edit = (yaml: string): string => (recipe === 'postgresql' ? yaml.replace(OFFICE, HOST) : yaml);
       const output = await site.apply(recipe, { edit });
-      if (recipe !== 'postgresql' && !/Serving https:|https:\S+ is in maintenance/.test(output))
-        throw new Error(`${recipe}: ${output}`);
+      const isRestricted = /^\+ {3}allow: /m.test(output);
+      const expected = isRestricted
+        ? /Serving https:|this node cannot check it/
+        : /Serving https:|https:\S+ is in maintenance/;
+      if (recipe !== 'postgresql' && !expected.test(output)) throw new Error(`${recipe}: ${output}`);
     }
   }, 300_000);
   afterAll(() => site.resources.disposeAsync());

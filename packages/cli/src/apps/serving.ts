@@ -90,7 +90,7 @@ export async function reportHosts(
   for (const app of apps) {
     const visits = await visitsOf(client, app.name);
     for (const { host, url } of app.hosts) {
-      const seen = visits.find((visit) => visit.host === host)?.obstacle;
+      const seen = visits.find((visit) => visit.host === host);
       const down = app.pools.filter((pool) => !working.has(pool));
       const obstacle = [
         url === null && 'has no routes, because an edit has removed them',
@@ -99,13 +99,15 @@ export async function reportHosts(
           'is configured, but only containers reach it, because its port is not published',
         uncertified.has(host) && 'is served once its certificate is issued',
         faults.length > 0 && 'is configured, but a listener does not work',
-        typeof seen === 'string' && `is configured, but ${seen}`,
+        seen?.isChecked === true && seen.obstacle !== null && `is configured, but ${seen.obstacle}`,
         app.isInMaintenance && 'is in maintenance',
         down.length > 0 && `is configured, but no backend of pool ${down.join(', ')} is up and in service`,
       ].find((text) => text !== false);
       serving &&= obstacle === undefined;
       const shown = url ?? host;
-      if (format === 'table') show(oneLine(obstacle === undefined ? `Serving ${shown}` : `${shown} ${obstacle}`));
+      // A site behind a CDN admits no node. That is no fault, so it must not fail a pipeline that reads `serving`.
+      const doubt = obstacle ?? (seen?.isChecked === false ? `is configured, but ${seen.obstacle}` : undefined);
+      if (format === 'table') show(oneLine(doubt === undefined ? `Serving ${shown}` : `${shown} ${doubt}`));
     }
   }
   return { serving, problems, faults };

@@ -110,7 +110,11 @@ export const APP_RESPONSES = {
   'POST /v1/apps': writeOrDryRun,
   'GET /v1/apps/:name': AppDetailSchema,
   'GET /v1/apps/:name/visits': listOf(
-    object({ host: string(), obstacle: nullable(string(), 'Null if this node has seen that clients reach the app.') }),
+    object({
+      host: string(),
+      obstacle: nullable(string(), 'Null if this node has seen that clients reach the app.'),
+      isChecked: boolean('False if the listener does not admit this node, so that the obstacle is no fault.'),
+    }),
   ),
   'PUT /v1/apps/:name': writeOrDryRun,
   'DELETE /v1/apps/:name': writeOrDryRun,

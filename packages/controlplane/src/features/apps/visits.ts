@@ -15,6 +15,7 @@ import { currentVersion, namesIn } from './state/rows.ts';
 import { appOf, existingApp } from './versions.ts';
 
 const VISIT_TIMEOUT_MS = 3_000;
+const NOT_ADMITTED = 'this node cannot check it, because its listener admits only some clients';
 
 export type Visitor = Pick<ControlSettings, 'nodeId' | 'bindAddress' | 'portOffset'>;
 
@@ -36,7 +37,12 @@ export function visitHosts(state: ReadonlyState, name: string, node: Visitor) {
       return `routes[${listener.routes.indexOf(taker)}] of listener ${listener.name} gets its requests`;
     return visit(host, listener, ip === OTHER_ADDRESSES ? ownAddress(node) : ip, node);
   };
-  return Promise.all(hosts.map(async (host) => ({ host, obstacle: await obstacleOf(host) })));
+  return Promise.all(
+    hosts.map(async (host) => {
+      const obstacle = await obstacleOf(host);
+      return { host, obstacle, isChecked: obstacle !== NOT_ADMITTED };
+    }),
+  );
 }
 
 /** Clients use the app's address, or else those of its listener, the virtual addresses, or the nodes' own. */
@@ -63,8 +69,7 @@ async function visit(host: string, listener: StoredListener, ip: string, node: V
     return socket instanceof TLSSocket ? certificateObstacle(socket, name) : null;
   } catch (error) {
     const isRestricted = listener.proxyProtocol.accept || Boolean(listener.allow?.length ?? listener.deny?.length);
-    if (isRestricted)
-      return `${node.nodeId} cannot check it, because listener ${listener.name} admits only some clients`;
+    if (isRestricted) return NOT_ADMITTED;
     const reason = (error as Error).name === 'AbortError' ? 'no response' : errorText(error);
     return `${node.nodeId} cannot connect to ${formatHostPort(target)}: ${reason}`;
   } finally {
