@@ -22,7 +22,7 @@ interface Operation {
 const DOCUMENT_MAX_BYTES = 660_000;
 /** HTTP itself, or another part of the document, describes these. */
 const GENERIC_HEADER =
-  /^(content-.*|transfer-encoding|connection|keep-alive|date|vary|allow|cache-control|sec-fetch-.*)$/;
+  /^(content-.*|transfer-encoding|connection|keep-alive|date|vary|allow|cache-control|user-agent|sec-fetch-.*)$/;
 const POOL = { health: { protocol: 'none' }, backends: [{ id: 'one', address: '127.0.0.1:9' }] };
 /** The server validates these bodies before the query and the headers. */
 const BODIES: Record<string, object> = {
