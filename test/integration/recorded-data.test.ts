@@ -151,7 +151,7 @@ async function expectWorking(node: ClusterNode, { level }: Release): Promise<voi
   await node.waitReady();
   const route = { match: { path: '/new' }, redirect: { path: '/written', status: 308 } };
   const { routes } = (await node.call('GET', '/v1/listeners/web')).body;
-  await write(node, 'PATCH', 'listeners/web?wait=all', { routes: [route, ...routes] });
+  await write(node, 'PATCH', 'listeners/web?wait=all&changeApps=store', { routes: [route, ...routes] });
   expect((await apiOf(`http://127.0.0.1:${node.webPort}`)('GET', '/new')).status).toBe(308);
   // Before level 5, the secure listener has no filters and only a pool without live backends.
   expect((await send(node, '/staff')).status).toBe(level >= 5 ? 401 : 503);
