@@ -33,7 +33,7 @@ export interface Write {
   readonly headers?: Readonly<Record<string, string>>;
   /** The apps that the author means to change. */
   readonly names?: readonly string[];
-  /** Set for the exceptions of the manual, which must report the apps that they change. */
+  /** True if the write may change apps without a decision, such as a rollback. It must still report them. */
   readonly isException?: boolean;
 }
 

@@ -233,7 +233,7 @@ class Comparison {
         yield { kind: 'rotation', text: `uses a new value of ${list.slice(0, -1)} ${name}` };
   }
 
-  /** The pools and the listener of an app are its own in every detail. The pools of the cluster belong to whoever writes them. */
+  /** Any change to a pool or listener that an app owns affects the app. Shared pools of the cluster are not compared. */
   *#effectsOnItems(): Generator<Effect> {
     const { pools, backends, listeners } = this.#plan;
     const written = [...Object.keys(pools), ...Object.keys(backends).map((key) => key.slice(0, key.indexOf('/')))];

@@ -21,7 +21,7 @@ export const CHANGE_APPS = Type.Optional(
 );
 
 export interface Intention {
-  /** The value of the parameter `changeApps`. */
+  /** The apps that the client allows the write to change, separated by commas, or `*` for all. */
   readonly changeApps?: string | undefined;
   /** The hosts that the request has selected by name. */
   readonly hosts?: readonly string[];

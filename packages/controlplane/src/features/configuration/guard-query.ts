@@ -12,7 +12,7 @@ export interface GuardParameters extends Omit<GuardSettings, 'watchMs' | 'isDefa
 
 const { confirmWithinMs, maxLatencyMs, max4xxPercent } = GUARD_FIELDS;
 
-/** Adds the parameters of the checks that protect a change: its guard, and its decision about apps. */
+/** Adds the query parameters that configure the guard of a change, and list the apps that it may affect. */
 export function withGuardParameters({ properties }: TObject): TObject {
   const description =
     'How long the cluster watches the change, which it undoes if that does harm. 0 disables `settings.guard`.';
