@@ -28,8 +28,10 @@ function prolong(machine: TestMachine): void {
   for (const ip of IPS) machine.sh(`ip addr replace ${ip} dev eth0 valid_lft 60 preferred_lft 60 nodad 2>/dev/null`);
 }
 
-const members = (machine: TestMachine, family: string, set: string): string =>
-  machine.sh(`nft list set ${family} flotilla_n1_lease ${set} 2>/dev/null || true`);
+/** A synchronous command would hold up the renewals, and on a busy machine let the lease end. */
+async function isInSet(machine: TestMachine, family: string, set: string, ip: string): Promise<boolean> {
+  return (await machine.shAsync(`nft list set ${family} flotilla_n1_lease ${set} 2>/dev/null || true`)).includes(ip);
+}
 
 describe.skipIf(!isPossible)('the lease gate', () => {
   it.each([
@@ -42,10 +44,10 @@ describe.skipIf(!isPossible)('the lease gate', () => {
     await steering.hold(V4, V6);
     for (const ip of IPS) await waitFor(`a response from ${ip}`, () => isServed(ip));
     // A long lease does not wait until the rules are loaded.
-    await poll('the gate', () => members(machine, 'inet', 'guarded_ip6').includes('fd00::101'));
+    await poll('the gate', () => isInSet(machine, 'inet', 'guarded_ip6', 'fd00::101'));
     steering.child.kill(signal);
     prolong(machine);
-    await poll('the lease to end', () => !members(machine, 'inet', 'leased_ip6').includes('fd00::101'));
+    await poll('the lease to end', async () => !(await isInSet(machine, 'inet', 'leased_ip6', 'fd00::101')));
     // The neighbor still knows the MAC address, so these packets reach the machine.
     expect(await isServed('10.0.0.100')).toBe(false);
     expect(await isServed('fd00::101')).toBe(false);
@@ -59,9 +61,9 @@ describe.skipIf(!isPossible)('the lease gate', () => {
     const { machine, steering, isServed } = await start();
     await steering.hold(V4, V6);
     steering.received.length = 0;
-    machine.sh('nft flush ruleset');
-    await poll('the gate for ARP', () => members(machine, 'arp', 'guarded_ip').includes('10.0.0.100'));
-    await poll('the gate for IPv6', () => members(machine, 'inet', 'guarded_ip6').includes('fd00::101'));
+    await machine.shAsync('nft flush ruleset');
+    await poll('the gate for ARP', () => isInSet(machine, 'arp', 'guarded_ip', '10.0.0.100'));
+    await poll('the gate for IPv6', () => isInSet(machine, 'inet', 'guarded_ip6', 'fd00::101'));
     for (const ip of IPS) await waitFor(`a response from ${ip}`, () => isServed(ip));
     const reports = steering.received.filter((message) => message.type === 'status');
     expect(reports.flatMap(({ addresses }) => addresses.filter((address) => !address.held))).toEqual([]);
@@ -75,7 +77,7 @@ describe.skipIf(!isPossible)('the lease gate', () => {
     steering.want({ ...V4, task: 'yield' });
     await waitFor('the release', () => steering.released.has(V4.token));
     stopRenewing();
-    await poll('the lease to end', () => !members(machine, 'inet', 'leased_ip').includes('10.0.0.100'));
+    await poll('the lease to end', async () => !(await isInSet(machine, 'inet', 'leased_ip', '10.0.0.100')));
     expect(await client('ask(open)')).toBe('n1');
     await steering.stop();
     expect(machine.leftovers()).toEqual([]);
@@ -102,6 +104,6 @@ describe.skipIf(!isPossible)('the lease gate', () => {
     steering.update({ needsGate: false });
     await steering.hold(V4);
     await waitFor('a response', () => isServed('10.0.0.100'));
-    expect(members(machine, 'inet', 'guarded_ip')).toContain('10.0.0.100');
+    expect(await isInSet(machine, 'inet', 'guarded_ip', '10.0.0.100')).toBe(true);
   });
 });

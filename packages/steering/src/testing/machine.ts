@@ -1,7 +1,8 @@
 /** Machines for tests of the steering process: network namespaces whose `eth0` and `eth1` are on two switches. */
-import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
+import { type ChildProcess, execFile, execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface, type Interface } from 'node:readline';
+import { promisify } from 'node:util';
 import { waitFor } from '@flotilla/shared/testing';
 import { onTestFinished } from 'vitest';
 
@@ -34,6 +35,11 @@ export class TestMachine {
 
   sh(script: string): string {
     return execFileSync('nsenter', [...this.enter, 'sh', '-ec', script], { encoding: 'utf8' });
+  }
+
+  /** Like `sh`, but the timers of the test keep running meanwhile. */
+  async shAsync(script: string): Promise<string> {
+    return (await promisify(execFile)('nsenter', [...this.enter, 'sh', '-ec', script])).stdout;
   }
 
   /** The `nsenter` arguments that enter this machine's namespace. */
