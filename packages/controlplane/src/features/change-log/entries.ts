@@ -70,9 +70,13 @@ export function selectEntries(entries: readonly JournalEntry[], { sinceMs, until
     })
     .sort(byTime);
   if (matches.length <= limit) return { items: matches, isTruncated: false };
-  const topics = Map.groupBy(matches.reverse(), topicOf);
-  const kept = TOPICS.flatMap((topic) => topics.get(topic) ?? []).slice(0, limit);
-  return { items: kept.sort(byTime), isTruncated: true };
+  const ranked = matches.reverse().sort((a, b) => rankOf(a) - rankOf(b));
+  return { items: ranked.slice(0, limit).sort(byTime), isTruncated: true };
+}
+
+/** Critical problems are the last to be left out, because routine events of any topic can fill the list. */
+function rankOf(entry: JournalEntry): number {
+  return entry.severity === 'critical' ? -1 : TOPICS.indexOf(topicOf(entry));
 }
 
 /** The end of a problem replaces its start. Of an event, the first sighting counts, as other nodes may be catching up. */

@@ -102,6 +102,13 @@ it('selects each entry once, and the problems that overlap the period', () => {
     expect(selectEntries(entries, selection)).toEqual({ items: expected, isTruncated: false });
 });
 
+it('keeps a critical problem among more routine events than the limit', () => {
+  const outage = entry('site-failing', 9, { kind: 'problem', severity: 'critical' });
+  const entries = [outage, entry('node-ready', 3), entry('node-ready', 2), entry('node-ready', 1)];
+  const { items } = selectEntries(entries, { sinceMs: 0, untilMs: Infinity, limit: 2 });
+  expect(items).toEqual([outage, entries[3]]);
+});
+
 it('leaves out the oldest entries about backends first', () => {
   const entries = [entry('node-started', 3), entry('backend-down', 2), entry('backend-up', 1)];
   expect(selectEntries(entries, { sinceMs: 0, untilMs: Infinity, limit: 2 })).toEqual({
