@@ -77,10 +77,12 @@ export class AddressFindings {
 function addressFinding(state: ReadonlyState, placement: AddressPlacement): Finding[] {
   const { name, address, reason, isUnserved = false, fix } = placement;
   if (!isUnserved && fix === undefined) return [];
+  // Later steps contain a command that must be copied from a line of its own, so only `status` shows them.
+  const firstStep = fix?.split('\n', 1) ?? [];
   const finding = {
     code: 'address-without-holder',
     subject: address,
-    summary: [`No node holds the address ${address} (${name}): ${reason}.`, fix?.split('\n') ?? []].flat().join(' '),
+    summary: [`No node holds the address ${address} (${name}): ${reason}.`, ...firstStep].join(' '),
     // A provider allocates an address before it adds the listeners.
     graceMs: allocatedIp(state, name) === undefined ? MOVE_GRACE_MS : RESTART_GRACE_MS,
     causeIds: [problemId('no-quorum', 'cluster')],
