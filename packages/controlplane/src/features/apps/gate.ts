@@ -7,8 +7,8 @@ import type { Intention } from '../configuration/index.ts';
 import {
   type ConfigCommand,
   type ConfigPlan,
+  type DeltaRows,
   planConfigCommand,
-  planDeltaRows,
   routesWithKey,
 } from '../configuration/state/index.ts';
 import { type Effect, effectsOf } from './effects.ts';
@@ -63,12 +63,15 @@ function keysOfRoute(state: ReadonlyState, command: ConfigCommand): string[] {
   ];
 }
 
-export function judgeProposal(state: ReadonlyState, proposal: Proposal, changeApps: string | undefined): AffectedApp[] {
-  const { targets, delta, document, restores } = proposal;
-  const planned =
-    document === undefined
-      ? planDeltaRows(state, delta)
-      : planConfigCommand(state, { v: 1, type: 'config.replace', document });
+/** `rows` are those of the proposal's delta. */
+export function judgeProposal(
+  state: ReadonlyState,
+  proposal: Proposal,
+  rows: DeltaRows,
+  changeApps: string | undefined,
+): AffectedApp[] {
+  const { targets, document, restores } = proposal;
+  const planned = document === undefined ? rows : planConfigCommand(state, { v: 1, type: 'config.replace', document });
   const named = targets.filter((target) => restores !== undefined || isSameSite(target));
   const names = named.flatMap(({ app, previous }) => previous?.name ?? app.app);
   return planned.ok ? judge(state, planned.plan, names, { changeApps }) : [];

@@ -25,7 +25,7 @@ import {
   type GuardParameters,
   needLevel,
 } from '../configuration/index.ts';
-import { EMPTY_DELTA } from '../configuration/state/index.ts';
+import { type DeltaRows, EMPTY_DELTA, planDeltaRows } from '../configuration/state/index.ts';
 import { judgeProposal, refuseAffected } from './gate.ts';
 import { itemsOfDocument, itemsOfState, locator } from './locate.ts';
 import { distinct } from './parse.ts';
@@ -98,7 +98,8 @@ export async function submitApps(exchange: Exchange, { propose, usesDefaultGuard
       throw new FlotillaError('VERSION_MISMATCH', 'the app has changed', {
         hint: 'Nothing was changed. Get it again, repeat your change, and send its version as ifVersion.',
       });
-    const affectedApps = judgeProposal(state, proposal, query.changeApps);
+    const rows = planDeltaRows(state, delta);
+    const affectedApps = judgeProposal(state, proposal, rows, query.changeApps);
     const outcome = { apps, kept, ...(affectedApps.length > 0 && { affectedApps }) };
     if (query.dryRun !== true) {
       refuseUndecided(proposal, query);
@@ -106,7 +107,7 @@ export async function submitApps(exchange: Exchange, { propose, usesDefaultGuard
     }
     const guard = guardOf(state, query, usesDefaultGuard);
     const basis = basisOf(state, proposal);
-    const examined = await examine(exchange, proposal);
+    const examined = await examine(exchange, proposal, rows);
     const warnings = distinct([...proposal.warnings, ...examined.warnings]).slice(0, ERRORS_MAX_COUNT);
     if (query.dryRun === true) {
       const changed = examined.changed || records.length > 0;
@@ -152,13 +153,22 @@ function fingerprint({ method, url, query, body }: FastifyRequest): string {
     .digest('hex');
 }
 
-function examine({ context, request }: Exchange, proposal: Proposal | DocumentProposal): Promise<Examined> {
+function examine(
+  { context, request }: Exchange,
+  proposal: Proposal | DocumentProposal,
+  rows: DeltaRows,
+): Promise<Examined> {
   const reworded = (locate: (detail: ErrorDetail) => ErrorDetail) => (detail: ErrorDetail) =>
     locate(rewordMessage(detail));
   if ('locate' in proposal) return examineDocument(context, request, proposal.document, reworded(proposal.locate));
   const { targets, delta } = proposal;
-  return examineDelta(context, request, delta, {
-    inDelta: reworded(locator(targets, itemsOfDocument(delta))),
-    inResult: (after) => reworded(locator(targets, itemsOfState(after))),
-  });
+  return examineDelta(
+    context,
+    request,
+    { delta, rows },
+    {
+      inDelta: reworded(locator(targets, itemsOfDocument(delta))),
+      inResult: (after) => reworded(locator(targets, itemsOfState(after))),
+    },
+  );
 }

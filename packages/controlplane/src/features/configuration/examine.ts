@@ -23,7 +23,7 @@ import { checkPlannedCertificates, refuseUndecryptable } from './certificate-che
 import { refusePlannedDnsErrors } from './dns-errors.ts';
 import { accessWarnings } from './route-warnings.ts';
 import { isEmptyPlan } from './state/config-plan.ts';
-import { type Delta, planDelta, planDeltaRows } from './state/delta.ts';
+import { type Delta, type DeltaRows, planDelta } from './state/delta.ts';
 import { diffConfig } from './state/diff.ts';
 import { EMPTY_DOCUMENT } from './state/item-relations.ts';
 import type { ConfigPlan } from './state/plan-result.ts';
@@ -119,14 +119,13 @@ interface DeltaPaths {
 export async function examineDelta(
   context: ConfigContext,
   request: FastifyRequest,
-  delta: Delta,
+  { delta, rows }: { readonly delta: Delta; readonly rows: DeltaRows },
   paths: DeltaPaths,
 ): Promise<Examined> {
   const { state } = context.host();
   const { keyring } = context.sealing;
-  const planned = planDelta(state, delta);
+  const planned = planDelta(state, delta, rows);
   if (!planned.ok) {
-    const rows = planDeltaRows(state, delta);
     const details = planned.details.map(rows.ok ? paths.inResult(stateAfter(state, rows.plan)) : paths.inDelta);
     throw new FlotillaError(planned.code, planned.message, { details });
   }

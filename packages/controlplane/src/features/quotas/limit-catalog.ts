@@ -24,10 +24,7 @@ export class LimitCatalog {
 
   update({ listeners }: RoutingSnapshot, removed?: RemovedNames): void {
     for (const name of removed?.listeners ?? this.#listeners.keys()) this.#listeners.delete(name);
-    for (const { name, filters = [], routes, maxConnectionsPerClient } of listeners) {
-      const listener = { name, filters, routes: routes.filter(hasRateLimit), maxConnectionsPerClient };
-      this.#listeners.set(name, { listener });
-    }
+    for (const listener of listeners) this.#listeners.set(listener.name, { listener });
   }
 
   list(): LimitDescription[] {

@@ -4,7 +4,7 @@ import type { GuardSettings } from '@flotilla/shared/schema';
 import type { CommandOk } from '../../../state-machine/index.ts';
 import { type TestCommand, TestLog } from '../../../state-machine/testing/log.ts';
 import { canonicalConfig } from '../../configuration/index.ts';
-import type { ConfigCommand } from '../../configuration/state/index.ts';
+import { type ConfigCommand, planDeltaRows } from '../../configuration/state/index.ts';
 import type { NodePorts } from '../client-ports.ts';
 import { judgeCommand, judgeProposal, refuseAffected } from '../gate.ts';
 import { keepApps } from '../keep-apps.ts';
@@ -69,7 +69,7 @@ export class AppLog extends TestLog {
 
   #commit(proposal: Proposal, options: AppLogOptions): Proposal & CommandOk {
     refuseUndecided(proposal, options);
-    refuseAffected(judgeProposal(this.state, proposal, options.changeApps));
+    refuseAffected(judgeProposal(this.state, proposal, planDeltaRows(this.state, proposal.delta), options.changeApps));
     return { ...proposal, ...this.must(this.commandOf(proposal, options)) };
   }
 

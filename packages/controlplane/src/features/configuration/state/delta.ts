@@ -66,13 +66,12 @@ export const EMPTY_DELTA: Delta = {
   removed: { listeners: [], pools: [], certificates: [] },
 };
 
-type DeltaRows =
+export type DeltaRows =
   | { readonly ok: true; readonly plan: ConfigPlan; readonly parts: ReadonlyMap<string, StoredListener> }
   | Refused;
 
 /** The paths of errors are those of the resulting document, unless an item of the delta is malformed. */
-export function planDelta(state: ReadonlyState, delta: Delta): Planned {
-  const rows = planDeltaRows(state, delta);
+export function planDelta(state: ReadonlyState, delta: Delta, rows = planDeltaRows(state, delta)): Planned {
   if (!rows.ok) return rows;
   const { plan } = rows;
   if (!isValidAlone(state, rows)) {

@@ -41,7 +41,7 @@ export { removeBackend, writeBackend } from './backend-rows.ts';
 export { changedNames } from './changed-names.ts';
 export { planConfigCommand, revisionMismatchOf } from './config-commands.ts';
 export { commitPlan, isEmptyPlan, planDocument, undoOf } from './config-plan.ts';
-export { type Delta, DeltaSchema, EMPTY_DELTA, planDelta, planDeltaRows } from './delta.ts';
+export { type Delta, type DeltaRows, DeltaSchema, EMPTY_DELTA, planDelta, planDeltaRows } from './delta.ts';
 export { backendIds, discoveredId, isDiscovered, markPool, readDiscover } from './found-backends.ts';
 export { readDocument, readPlannedParts } from './history.ts';
 export type * from './hooks.ts';
