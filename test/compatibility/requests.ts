@@ -161,6 +161,7 @@ export const REQUESTS: readonly RecordedRequest[] = [
   // These replace the whole configuration, so they come last.
   ['PUT', '/v1/config', 200, { body: WITH_WEBHOOK }],
   ['POST', '/v1/notifications/test', 200, { body: {} }],
+  ['POST', '/v1/notifications/relay', 404, { body: { urlSecret: 'hook', id: 'delivered' } }],
   ['POST', '/v1/config/inputs?wait=commit', 200, { body: { file: INPUT_FILE, document: INPUT } }],
   ['GET', '/v1/config/inputs', 200],
   ['PUT', '/v1/apps/{shop}?force=true&wait=commit', 200, { body: APP }],

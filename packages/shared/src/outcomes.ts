@@ -110,7 +110,7 @@ export const OUTCOMES = {
   'auth-unavailable': failure(
     'request',
     'proxy',
-    'The server of `forward-auth` sent no usable response in time.',
+    'The server of `forward-auth` sent an error, or no usable response in time.',
     "Check that server and the node's log.",
   ),
   'provider-unavailable': failure(

@@ -4,8 +4,8 @@
  */
 
 /**
- * The codes are stable, because alerts and scripts compare them. Among problems of equal severity, this is also the
- * order in a list. `docs/problems.md` describes each code.
+ * The codes are stable, because alerts and scripts compare them. `docs/problems.md` describes each one. New codes go to
+ * the end, because the replicated state sorts messages by the positions up to `upgrade-held`.
  */
 export const PROBLEM_CODES = [
   'no-quorum',
@@ -43,7 +43,6 @@ export const PROBLEM_CODES = [
   'sessions-full',
   'notification-failing',
   'proxy-blocked',
-  'clock-wrong',
   'node-healed',
   'node-warning',
   'not-configured',
@@ -54,7 +53,13 @@ export const PROBLEM_CODES = [
   'backend-starting',
   'change-unconfirmed',
   'upgrade-held',
+  'clock-wrong',
   'host-taken',
+  'address-unreachable',
+  'address-conflict',
+  'certificate-wrong',
+  'node-incomplete',
+  'node-unreachable',
 ] as const;
 
 export type ProblemCode = (typeof PROBLEM_CODES)[number];
@@ -96,14 +101,27 @@ export function worstSeverity(problems: readonly Pick<Problem, 'severity'>[]): P
   return PROBLEM_SEVERITIES.find((severity) => problems.some((problem) => problem.severity === severity)) ?? null;
 }
 
-/** Orders problems from worst to least. */
-export function compareProblems(a: Problem, b: Problem): number {
-  return (
-    PROBLEM_SEVERITIES.indexOf(a.severity) - PROBLEM_SEVERITIES.indexOf(b.severity) ||
-    PROBLEM_CODES.indexOf(a.code) - PROBLEM_CODES.indexOf(b.code) ||
-    Number(a.subject > b.subject) - Number(a.subject < b.subject)
-  );
-}
+/** These say directly that clients are failing, so they come before the problems that cause them. */
+const CLIENT_CODES: readonly ProblemCode[] = [
+  'site-failing',
+  'address-unreachable',
+  'address-without-holder',
+  'address-conflict',
+  'name-without-site',
+];
 
-/** True for the problems that nodes derive from the requests of a site, and forget when they restart. */
+/** Returns a function that orders problems by severity, then by the rank of their code, then by subject. */
+export const problemOrder =
+  (rankOf: (code: ProblemCode) => number) =>
+  (a: Problem, b: Problem): number =>
+    PROBLEM_SEVERITIES.indexOf(a.severity) - PROBLEM_SEVERITIES.indexOf(b.severity) ||
+    rankOf(a.code) - rankOf(b.code) ||
+    Number(a.subject > b.subject) - Number(a.subject < b.subject);
+
+/** Orders problems from worst to least. */
+export const compareProblems = problemOrder((code) =>
+  CLIENT_CODES.includes(code) ? CLIENT_CODES.indexOf(code) : CLIENT_CODES.length + PROBLEM_CODES.indexOf(code),
+);
+
+/** True for the problems that follow from the requests of a site. */
 export const isAboutTraffic = (code: string): boolean => code === 'site-failing' || code === 'clients-giving-up';

@@ -3,7 +3,7 @@
  * This file adds the cases in which a refusal would protect nothing, so that every cluster can be upgraded. It runs in
  * the client because the nodes still have their old version when an upgrade needs the result.
  */
-import { conditionOf, isOnlyDrained, isWitness, type MemberStatus } from '@flotilla/shared';
+import { conditionOf, isOnlyDrained, isWitness, type MemberStatus, type SteeringNode } from '@flotilla/shared';
 import { clusterFacts, spareObstacle } from '@flotilla/shared/spare';
 import { MAY_STOP_POLL_MS } from '../limits.ts';
 import { Deadline, poll } from '../wait.ts';
@@ -89,13 +89,42 @@ async function decide(client: ApiClient, id: string): Promise<StopDecision> {
     (own.drain === null ? await drainObstacle(client, own, members) : null) ??
     (await quorumObstacle(client, own, members)) ??
     (isLast ? 'no other node can serve' : null);
-  if (obstacle === null) return allow('the service continues without it');
+  if (obstacle === null) {
+    const stranded = await addressObstacle(client, id, others);
+    return stranded === null ? allow('the service continues without it') : refuse(stranded);
+  }
   const missing = others.filter((member) => !isInService(member)).map((member) => member.id);
   if (missing.length > 0) return refuse(`${obstacle} (not in service: ${missing.join(', ')})`);
   const hasSpare = others.length > 1 && others.some(({ ready }) => ready);
   return hasSpare
     ? refuse(obstacle)
     : allow('the cluster has no spare node, so the service may pause until it is back');
+}
+
+/** Returns why no other node could serve one of the node's virtual addresses as well as it does, or null. */
+async function addressObstacle(client: ApiClient, id: string, others: readonly Member[]): Promise<string | null> {
+  const steering = await client.get('GET /v1/steering').catch((error: unknown) => {
+    // Version 0.1.0 lacks the route.
+    if (error instanceof ApiError && error.status === 404) return null;
+    throw error;
+  });
+  const { addresses = [], nodes = [] } = steering ?? {};
+  const own = nodes.find((node) => node.id === id);
+  const standbys = nodes.filter((node) => others.some((member) => member.id === node.id && isInService(member)));
+  for (const { name, address, holders } of addresses) {
+    if (!holders.includes(id) || own?.can.includes(name) !== true) continue;
+    const whyNot = ({ id: other, can, reasons, unreachable, lackingCount = 0 }: SteeringNode): string | null => {
+      if (!can.includes(name))
+        return `${other}: ${reasons.find((text) => text.includes(name)) ?? reasons[0] ?? 'it is starting'}`;
+      if (unreachable?.includes(name) && !own.unreachable?.includes(name))
+        return `${other}: it cannot be reached there`;
+      return lackingCount > (own.lackingCount ?? 0) ? `${other}: it lacks files or sockets` : null;
+    };
+    const reasons = standbys.map(whyNot);
+    if (!reasons.includes(null))
+      return `no other node can serve ${address}${reasons.length === 0 ? '' : ` (${reasons.slice(0, 3).join('; ')})`}`;
+  }
+  return null;
 }
 
 /** Returns why the cluster would refuse to drain the node, or null. */

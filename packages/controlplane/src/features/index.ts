@@ -37,6 +37,7 @@ import { topology } from './topology/index.ts';
 import { traces } from './traces/index.ts';
 import { traffic } from './traffic/index.ts';
 import { upgrades } from './upgrades/index.ts';
+import { visits } from './visits/index.ts';
 
 /** Routes, metrics and hooks follow this order. A feature must come after those whose services it needs in `attach`. */
 export const FEATURES: readonly Feature[] = [
@@ -75,6 +76,7 @@ export const FEATURES: readonly Feature[] = [
   changeLog,
   upgrades,
   memory,
+  visits,
   problems,
   notifications,
   apps,

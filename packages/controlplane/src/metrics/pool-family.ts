@@ -44,7 +44,7 @@ export function dnsPools(state: ReadonlyState): string[] {
   return zones.flatMap(({ records }) => records.flatMap(({ pool }) => pool ?? []));
 }
 
-export function poolsOf({ filters, routes }: ListenerSpec): string[] {
+export function poolsOf({ filters, routes }: Pick<ListenerSpec, 'filters' | 'routes'>): string[] {
   const routed = routes.flatMap(routeSplit).flatMap(({ pool, weight }) => (weight > 0 ? pool : []));
   return [...routed, ...authPools(filters), ...routes.flatMap((route) => authPools(route.filters))];
 }

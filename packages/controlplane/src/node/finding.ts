@@ -18,6 +18,8 @@ export interface Finding {
   readonly graceMs?: number;
   /** The ids of problems that would explain this one. The first that exists is its cause. */
   readonly causeIds?: readonly string[];
+  /** The nodes that have seen it, if those are not just the one that reports it. */
+  readonly seenOn?: readonly string[];
   /** Its lines in the field `warnings` of `GET /v1/status`. */
   readonly warnings?: readonly string[];
 }

@@ -1,11 +1,14 @@
 /** What the proxy threads report to the features of the control plane. */
 import type {
   AccessRecord,
+  Arrival,
   BackendEvent,
   BusiestReport,
+  FailedHandshake,
   LimitUsage,
   LoginReply,
   LoginRequest,
+  OpenClient,
   RouteCounts,
 } from '@flotilla/shared';
 import type { ListenerReport } from './thread-link.ts';
@@ -16,6 +19,10 @@ export interface PublisherEvents {
   readonly onOutlier?: (pool: string, backend: string, consecutiveErrors: number) => void;
   /** A request, a stream or a retried attempt has failed. */
   readonly onFailure?: (line: AccessRecord) => void;
+  readonly onFailedHandshake?: (handshake: FailedHandshake) => void;
+  /** The response of one thread to `collectOpen`. */
+  readonly onOpenClients?: (clients: readonly OpenClient[]) => void;
+  readonly onArrival?: (arrival: Arrival) => void;
   /** Receives the busiest clients and paths of one proxy thread. `id` is that of the call to `collectBusiest`. */
   readonly onBusiest?: (id: number, report: BusiestReport) => void;
   /** A thread reports the limits that were used in the last `periodMs`. */

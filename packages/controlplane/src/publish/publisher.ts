@@ -267,6 +267,11 @@ export class Publisher {
     this.#post({ type: 'collect-routes' });
   }
 
+  /** Makes the threads report their open connections that work: see `onOpenClients`. */
+  collectOpen(): void {
+    this.#post({ type: 'collect-open' });
+  }
+
   /** Makes the threads report their busiest clients and paths: see `onBusiest`. */
   collectBusiest(id: number, host: string | null, limit: number): void {
     this.#post({ type: 'collect-busiest', id, host, limit });
@@ -342,6 +347,15 @@ export class Publisher {
         break;
       case 'failed':
         for (const events of this.#subscribers) events.onFailure?.(message.line);
+        break;
+      case 'handshake-failed':
+        for (const events of this.#subscribers) events.onFailedHandshake?.(message.handshake);
+        break;
+      case 'open-clients':
+        for (const events of this.#subscribers) events.onOpenClients?.(message.clients);
+        break;
+      case 'arrival':
+        for (const events of this.#subscribers) events.onArrival?.(message.arrival);
         break;
       case 'busiest':
         for (const events of this.#subscribers) events.onBusiest?.(message.id, message.report);

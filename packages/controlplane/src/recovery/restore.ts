@@ -23,6 +23,8 @@ import { beginNewCluster, writeStore } from './recover.ts';
 const HINT = 'The restore was interrupted; empty this directory and run flotilla restore again';
 /** A file in the store with the Raft addresses of the members in the backup, one per line. */
 const PREVIOUS_MEMBERS = 'previous-members';
+/** An empty file in a store that began as a backup. */
+const FROM_BACKUP = 'from-backup';
 const EMPTY_CONF = { voters: [], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
 
 /** Writes a backup's state to an unused data directory. Throws if the backup fails verification. */
@@ -61,12 +63,15 @@ export async function bootstrapFromRestored(dataDir: string, nodeId: string): Pr
     rmSync(fresh, { recursive: true, force: true });
     await writeStore(fresh, { clusterId, replica, term: 1, index: last }, machine);
     writeFileSync(join(fresh, PREVIOUS_MEMBERS), addresses.join('\n'), { mode: 0o600, flush: true });
+    writeFileSync(join(fresh, FROM_BACKUP), '', { flush: true });
     renameSync(fresh, store);
   }
   // The store now has the state, and the file may contain secrets.
   rmSync(file);
   return true;
 }
+
+export const isRestoredStore = (dataDir: string): boolean => existsSync(join(dataDir, 'raft', FROM_BACKUP));
 
 /**
  * If the store was restored, calls `check` with the Raft addresses of the members in the backup. This repeats at each

@@ -4,7 +4,7 @@
  */
 import type { X509Certificate } from 'node:crypto';
 import type { ListenerStats } from '../metrics/stats-recorder.ts';
-import type { ListenerTable } from '../routing/table.ts';
+import type { ListenerTable, RouteTable } from '../routing/table.ts';
 import type { Wire } from '../wire/wire.ts';
 import type { DataplaneContext } from './context.ts';
 
@@ -99,7 +99,15 @@ export interface Accepted {
   isUsed?: boolean;
 }
 
+/** A response or stream that works and is still open. */
+export interface Served {
+  readonly route: RouteTable;
+  readonly client: string;
+  readonly startedMs: number;
+}
+
 export interface OpenRequest {
+  served(): Served | null;
   /** Counts the request as stalled if it began in this period, and still waits for its response. */
   countStalled(afterMs: number, untilMs: number): void;
   /** Ends the request if a trusted proxy has forwarded it for a client that is now blocked. */
@@ -122,6 +130,8 @@ export interface ClientConnection {
   reconfigure?(): void;
   /** Visits the HTTP requests and tunnels that are in flight. */
   forEachRequest?(visit: (request: OpenRequest) => void): void;
+  /** For a raw stream, which has no requests. */
+  served?(): Served | null;
   /** Counts the HTTP/2 streams whose data waits for its receiver. */
   countBlockedStreams?(): number;
   /** Closes the connection immediately. The caller counts `reason`; a handler may log it. */

@@ -2,12 +2,21 @@
  * Services available to every connection on a proxy thread: the routing table, counters and clocks. The replicated
  * state is deliberately not reachable from here.
  */
-import type { AccessRecord, BackendEvent, ClientCounts, LoginReply, LoginRequest, Quotas } from '@flotilla/shared';
+import type {
+  AccessRecord,
+  BackendEvent,
+  ClientCounts,
+  FailedHandshake,
+  LoginReply,
+  LoginRequest,
+  Quotas,
+} from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
 import type { PinTable } from '../affinity/pin-table.ts';
 import type { ConditionSource } from '../balancing/track-record.ts';
 import type { StatsRecorder } from '../metrics/stats-recorder.ts';
 import type { Backend, RoutingTable } from '../routing/table.ts';
+import type { Arrivals } from './arrivals.ts';
 import type { Blocks } from './blocks.ts';
 import type { Busiest } from './busiest/busiest.ts';
 import type { LimitCounters } from './limit-counters.ts';
@@ -69,6 +78,10 @@ export interface DataplaneContext {
   combinedLog?(line: string): void;
   /** Reports the access log entry of a failure. The node retains recent ones. */
   reportFailure(access: AccessRecord): void;
+  /** Reports a failed TLS handshake. `describe` is called only within a rate limit. */
+  reportHandshake?(describe: () => FailedHandshake): void;
+  /** Undefined while no address is watched. */
+  arrivals?: Arrivals | undefined;
   readonly traces: Traces;
   /** Undefined while no client is blocked. `ListenerSet` replaces it. */
   blocks?: Blocks | undefined;

@@ -13,6 +13,7 @@ import {
 } from '@flotilla/shared';
 import { canBindNatively, canBindTransparently, rangeFilesError } from '@flotilla/shared/runtime';
 import { Blocks } from '../base/blocks.ts';
+import type { Served } from '../base/connection.ts';
 import type { Timer } from '../base/timers.ts';
 import type { ListenerTable, RoutingTable } from '../routing/table.ts';
 import {
@@ -189,6 +190,12 @@ export class ListenerSet {
   countStalled(afterMs: number, untilMs: number): void {
     for (const listener of this.#all())
       if (listener instanceof StreamListener) listener.connections.countStalled(afterMs, untilMs);
+  }
+
+  forEachServed(visit: (listener: string, served: Served) => void): void {
+    for (const listener of this.#all())
+      if (listener instanceof StreamListener)
+        listener.connections.forEachServed((served) => visit(listener.name, served));
   }
 
   /** Destroys the remaining connections and returns their number. */

@@ -37,6 +37,8 @@ export function countersOf(route: CountedRoute): RouteCounters {
 export class RouteCounters {
   /** True while the counters are in their listener's list for the next report. */
   isListed = false;
+  /** See `RouteCounts.served`. */
+  servedCount = 0;
   readonly #counts = new Array<number>(ROUTE_COUNTS_LENGTH).fill(0);
   readonly #spec: RouteSpec;
   /** The last pool of the route's split, or null. */
@@ -101,6 +103,7 @@ export class RouteCounters {
     const sum = Math.min(Math.floor(this.#sumMs * SUM_UNITS_PER_MS), COUNT_MAX);
     target[offset + ROUTE_COUNT.durationSum] = sum;
     this.#counts.fill(0);
+    this.servedCount = 0;
     this.#sumMs = Math.max(0, this.#sumMs - sum / SUM_UNITS_PER_MS);
     this.isListed = false;
   }
@@ -116,6 +119,7 @@ export function takeCounts(
   routes: readonly RouteCounters[],
 ): Omit<RouteCounts, 'listeners' | 'revision'> {
   const counts = new Uint32Array(routes.length * ROUTE_COUNTS_LENGTH);
+  const served = routes.map(({ servedCount }) => servedCount);
   for (const [position, route] of routes.entries()) route.moveTo(counts, position * ROUTE_COUNTS_LENGTH);
-  return { keys: routes.map(({ id }) => `${listener}/${id}`), counts, names: routes.map(({ name }) => name) };
+  return { keys: routes.map(({ id }) => `${listener}/${id}`), counts, served, names: routes.map(({ name }) => name) };
 }

@@ -4,6 +4,7 @@
  *
  * Any step can finish the request, and the connection may then start the next one before that step returns.
  */
+import type { Served } from '../base/connection.ts';
 import { BodyReader } from '../filter/body-reader.ts';
 import type { ChainHost } from '../filter/chain.ts';
 import { isGrpc } from '../http2/grpc.ts';
@@ -30,7 +31,7 @@ import { ReplayBuffer } from './replay-buffer.ts';
 import { sendContinue } from './respond.ts';
 import { ResponseSender } from './response-sender.ts';
 import { chooseUpstream, runAction } from './route-action.ts';
-import { countIfStalled } from './route-counts.ts';
+import { countIfStalled, openResponse } from './route-counts.ts';
 import { STATE } from './states.ts';
 import type { Tunnel } from './tunnel.ts';
 import { setBodyWanted } from './upload.ts';
@@ -293,6 +294,10 @@ export class RequestPipeline implements AttemptHost {
 
   countStalled(afterMs: number, untilMs: number): void {
     if (this.isActive) countIfStalled(this.exchange, afterMs, untilMs);
+  }
+
+  served(): Served | null {
+    return this.isActive ? openResponse(this.exchange) : null;
   }
 
   /** Returns when the backend last sent or read data. */

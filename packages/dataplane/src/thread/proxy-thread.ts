@@ -48,6 +48,7 @@ import { RuntimeRegistry, sharedCounts } from '../routing/runtime-registry.ts';
 import { retireUpstream } from '../upstream/pool-factory.ts';
 import { selectIo } from '../wire/io-loop.ts';
 import { AccessLog } from './access-log.ts';
+import { ClientEvidence } from './client-evidence.ts';
 import { ControlLink } from './control-link.ts';
 import { Drain } from './drain.ts';
 import { ListenerReconciler } from './listener-reconciler.ts';
@@ -83,6 +84,7 @@ class ProxyThread {
   );
   readonly #log;
   readonly #stalls = new StallCheck();
+  readonly #evidence = new ClientEvidence(this.#timers, (message) => this.#link.send(message));
   readonly #link: ControlLink;
   readonly #logins: LoginRequests;
   readonly #traces = new Traces(
@@ -219,6 +221,8 @@ class ProxyThread {
       accessLog: (access) => this.#accessLog.write(access),
       combinedLog: (line) => this.#accessLog.writeCombined(line),
       reportFailure: (line) => this.#link.send({ type: 'failed', line }),
+      reportHandshake: (describe) => this.#evidence.reportHandshake(describe),
+      arrivals: undefined,
       reportOutlier: outlierReports(this.#link),
       conditions: this.#conditions,
       reportBackend: (event) => this.#link.send({ type: 'backend-event', ...event }),
@@ -326,6 +330,11 @@ class ProxyThread {
       case 'collect-routes':
         this.#stalls.run(this.#listeners, performance.now());
         return runInSteps(this.#reporter.reportRoutes());
+      case 'collect-open':
+        return this.#evidence.reportOpen(this.#listeners, performance.now());
+      case 'watch-arrivals':
+        this.#engine.context.arrivals = this.#evidence.arrivalsAt(message.ips);
+        return;
       case 'collect':
         this.#reporter.prune((pool, backend) => this.#isRouted(pool, backend), performance.now());
         return this.#reporter.collect(message.id);

@@ -23,7 +23,9 @@ export type JournalEntry = Static<typeof JournalEntrySchema>;
 export const JOURNAL_RESPONSES = {
   'GET /v1/journal': object({
     items: array(JournalEntrySchema, 'Oldest first.'),
-    isTruncated: boolean('More entries match than `limit`. Those about backends are left out first, then the oldest.'),
+    isTruncated: boolean(
+      'More entries match than `limit`. Those about backends are left out first, and critical problems last.',
+    ),
     coverage: array(
       object({ topic: string(), since: string('ISO 8601. Earlier entries of the topic may be missing.') }),
       'How far back each part of the record reaches.',

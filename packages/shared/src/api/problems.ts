@@ -29,7 +29,13 @@ export const PROBLEM_RESPONSES = {
   }),
   'GET /v1/problems/own': object({
     digest: string('The value of `problems` in `GET /ready`.'),
-    items: array(object({ ...problemFields, causeIds: strings('The problems that would explain this one.') })),
+    items: array(
+      object({
+        ...problemFields,
+        causeIds: strings('The problems that would explain this one.'),
+        seenOn: Type.Optional(strings('The nodes that have seen it, if those are not just this one.')),
+      }),
+    ),
     omittedCount: integer(),
   }),
 };

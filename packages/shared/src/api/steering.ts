@@ -58,6 +58,8 @@ const SteeringNodeSchema = object({
   id: string(),
   can: strings('Names of the addresses that the node can hold.'),
   reasons: strings('Why it cannot hold the others.'),
+  unreachable: Type.Optional(strings('Those of the addresses that cannot be reached on it, if there are any.')),
+  lackingCount: Type.Optional(number('How many configured roots and sockets it cannot use, if there are any.')),
   bgp: array(object(bgpSessionFields)),
 });
 

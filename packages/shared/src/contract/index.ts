@@ -1,5 +1,6 @@
 /** The messages between the threads and processes of a node, and the interface of filters. */
 export * from './backend-grade.ts';
+export * from './client-evidence.ts';
 export * from './server-roles.ts';
 export type * from './bgp.ts';
 export type * from './explain.ts';

@@ -136,6 +136,8 @@ export interface RouteCounts {
   readonly keys: readonly string[];
   /** {@link ROUTE_COUNTS_LENGTH} numbers for each key. */
   readonly counts: Uint32Array;
+  /** For each key, the HTTP requests that a backend or the route itself has answered with a status below 400. */
+  readonly served?: readonly number[];
   /** The name of the route of each key, or ''. */
   readonly names: readonly string[];
   readonly listeners: Readonly<Record<string, ListenerCounts>>;

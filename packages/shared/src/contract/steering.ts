@@ -119,6 +119,13 @@ export type ToSteering =
   /** The node is stopping: remove all addresses and rules, then exit. */
   | { readonly type: 'stop' };
 
+/** Another machine that claims an address. */
+export interface AddressRival {
+  readonly mac: string;
+  /** True if it uses or announces the address. Otherwise it only replies to ARP requests, which a router may do too. */
+  readonly isActive: boolean;
+}
+
 /** The status of a virtual address on this node. */
 export interface AddressStatus {
   readonly name: string;
@@ -131,6 +138,7 @@ export interface AddressStatus {
   readonly isUnreachable?: boolean;
   /** This node was the previous holder, and has no connections through the address any more. */
   readonly isDrained?: boolean;
+  readonly rival?: AddressRival;
   /** Why this node cannot hold the address. Empty if it can. */
   readonly fault: string;
 }

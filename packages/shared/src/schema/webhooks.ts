@@ -6,10 +6,14 @@ import { closed, type CompleteStatic, ID_PATTERN, oneOf } from './language/build
 const WEBHOOKS_MAX_COUNT = 8;
 const MUTED_MAX_COUNT = 100;
 
-export const WEBHOOK_FORMATS = ['json', 'slack', 'ntfy'] as const;
+export const WEBHOOK_FORMATS = ['json', 'slack', 'ntfy', 'heartbeat'] as const;
 
 const WebhookSchema = closed({
-  format: oneOf(WEBHOOK_FORMATS, 'Plain JSON, an incoming webhook of Slack, or a topic of ntfy.'),
+  format: oneOf(
+    WEBHOOK_FORMATS,
+    'Plain JSON, an incoming webhook of Slack, a topic of ntfy, or a URL that is called each minute while all is well.',
+    { heartbeat: 10 },
+  ),
   // The schema has no pattern, because its error would quote a URL that was given by mistake.
   urlSecret: Type.String({ description: 'The name of the secret that contains the URL. It also names the webhook.' }),
 });

@@ -79,6 +79,7 @@ export class AddressLayer {
       table,
       network: this.#network,
       nowMs,
+      hasHook: options.hasHook,
       handoverIdleMs,
       onReleased,
       ports: this.#portTable,

@@ -3,7 +3,7 @@
  * stores only what the kernel cannot show: deadlines, backoff, and whether a handover is in progress.
  */
 import type { SystemError } from '@flotilla/native';
-import type { AddressStatus, SteeredAddress } from '@flotilla/shared';
+import type { AddressRival, AddressStatus, SteeredAddress } from '@flotilla/shared';
 import { type Cidr, contains, hostCidr, isV6, networkOf, parseCidr } from '../system/ip.ts';
 import {
   type Address,
@@ -47,6 +47,8 @@ export class AddressState {
   link: Link | null = null;
   /** The address as this node added it to the kernel, or null if it is absent. */
   present: Address | null = null;
+  /** Another machine that claims the address while this node holds it. */
+  rival: AddressRival | null = null;
   readonly lifetime = new AddressLifetime();
   /**
    * Set while this node still serves connections to an address that it released. `busyMs` is when such a connection was
@@ -265,6 +267,7 @@ export class AddressState {
       interface: obstacle === null ? (this.link?.name ?? null) : null,
       fault: obstacle ?? this.#warning ?? '',
       isUnreachable: obstacle === null && this.isLinkSilent,
+      ...(this.rival !== null && { rival: this.rival }),
       isDrained: mode === 'single' && task === 'yield' && token === 0 && (this.handover === null || this.#isIdle),
     };
   }

@@ -40,9 +40,17 @@ export function arpProbe(ip: string, mac: string): Buffer {
   return arpRequest(mac, '0.0.0.0', ip);
 }
 
-export function arpSender(frame: Buffer): { readonly mac: string; readonly ip: string } | null {
+export interface ArpSender {
+  readonly mac: string;
+  readonly ip: string;
+  readonly isRequest: boolean;
+}
+
+export function arpSender(frame: Buffer): ArpSender | null {
   const sender = frame.subarray(ETHERNET_HEADER_BYTES + 8, ETHERNET_HEADER_BYTES + 18);
-  return sender.length < 10 ? null : { mac: macFromBytes(sender.subarray(0, 6)), ip: ipFromBytes(sender.subarray(6)) };
+  if (sender.length < 10) return null;
+  const isRequest = frame.readUInt16BE(ETHERNET_HEADER_BYTES + 6) === 1;
+  return { mac: macFromBytes(sender.subarray(0, 6)), ip: ipFromBytes(sender.subarray(6)), isRequest };
 }
 
 /**

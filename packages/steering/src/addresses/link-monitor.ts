@@ -9,6 +9,7 @@ import { FrameReceiver, sendFrames } from '../system/packet-socket.ts';
 import { DiscoveryReceiver } from './discovery-receiver.ts';
 import {
   arpProbe,
+  type ArpSender,
   arpSender,
   ETHER_TYPE_ARP,
   ETHER_TYPE_NODE,
@@ -19,6 +20,7 @@ import {
   nodeFrameText,
 } from './frames.ts';
 import { BEACON_EVERY_MS, BEACON_TIMEOUT_MS, PROBE_EVERY_MS, PROBES_COUNT } from './limits.ts';
+import { Rivals } from './rivals.ts';
 
 export type ProbeResult = 'pending' | 'free' | 'taken';
 
@@ -34,11 +36,16 @@ export interface Watched {
   readonly addresses: readonly Cidr[];
   /** The addresses that this node wants to take without a lease, and must probe first. */
   readonly probed: readonly string[];
+  /** The addresses that this node holds, and that no other machine should claim. */
+  readonly defended: readonly string[];
+  /** The MAC addresses of this machine. A second interface on the same network also replies for its addresses. */
+  readonly ownMacs: readonly string[];
 }
 
 export class LinkMonitor {
   /** The addresses that another machine has used since the previous poll. */
   claimed: ReadonlySet<string> = new Set();
+  readonly rivals = new Rivals();
   readonly #arp: FrameReceiver | null;
   readonly #beacons: FrameReceiver | null;
   readonly #solicitations: DiscoveryReceiver;
@@ -88,6 +95,7 @@ export class LinkMonitor {
       sendFrames(link.index, [nodeFrame('beacon', first.ip, link.mac)]);
     }
     this.#probe(watched, nowMs);
+    this.#watchRivals(watched, senders, nowMs);
   }
 
   close(): void {
@@ -95,6 +103,17 @@ export class LinkMonitor {
     this.#beacons?.close();
     this.#solicitations.close();
     this.#advertisements.close();
+  }
+
+  #watchRivals({ link, defended, ownMacs }: Watched, senders: readonly ArpSender[], nowMs: number): void {
+    const others = senders.filter(({ mac }) => !ownMacs.includes(mac));
+    this.rivals.observe(
+      defended.filter((ip) => !isV6(ip)),
+      others,
+      nowMs,
+    );
+    const probes = this.rivals.takeProbes(nowMs).map((ip) => arpProbe(ip, link.mac));
+    if (probes.length > 0 && link.isUp) sendFrames(link.index, probes);
   }
 
   #probe({ link, probed }: Watched, nowMs: number): void {

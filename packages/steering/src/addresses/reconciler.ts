@@ -35,6 +35,8 @@ export interface ReconcilerOptions {
   readonly table: string;
   readonly network: Pick<MachineNetwork, 'read' | 'apply'>;
   readonly nowMs: () => number;
+  /** A hook moves addresses in a cloud, whose network answers ARP for every address. */
+  readonly hasHook: boolean;
   /** A handover ends after this long without a connection. */
   readonly handoverIdleMs: number;
   /**
@@ -171,7 +173,7 @@ export class AddressReconciler {
   reconcile(otherNeeds: OtherNeeds): void {
     this.#checkConnections();
     let machine = this.#observe();
-    this.#pollLinks();
+    this.#pollLinks(machine);
     this.routingError = null;
     for (let round = 0; round < PLAN_ROUNDS_COUNT; round++) {
       const changes = planChanges(this.#desired(machine, otherNeeds), machine);
@@ -236,7 +238,8 @@ export class AddressReconciler {
     for (const state of releasing) if (inUse?.has(state.cidr.ip) !== false) state.handover = { busyMs: nowMs };
   }
 
-  #pollLinks(): void {
+  #pollLinks({ links }: Machine): void {
+    const ownMacs = links.map(({ mac }) => mac);
     const nowMs = this.#options.nowMs();
     const byLink = Map.groupBy(this.states, ({ link }): Link | null => (link?.mac === '' ? null : link));
     const indexes = new Set(byLink.keys().map((link) => link?.index));
@@ -247,10 +250,12 @@ export class AddressReconciler {
       if (link !== null && monitor !== null) {
         this.#monitors.set(link.index, monitor);
         const probed = states.flatMap(({ needsProbe, cidr }) => (needsProbe ? [cidr.ip] : []));
-        monitor.poll({ link, addresses: states.map(({ cidr }) => cidr), probed }, nowMs);
+        const defended = states.flatMap(({ isHeld, cidr }) => (isHeld && !this.#options.hasHook ? [cidr.ip] : []));
+        monitor.poll({ link, addresses: states.map(({ cidr }) => cidr), probed, defended, ownMacs }, nowMs);
       }
       for (const state of states) {
         state.isClaimed = monitor?.claimed.has(state.cidr.ip) ?? false;
+        state.rival = monitor?.rivals.of(state.cidr.ip) ?? null;
         state.isLinkSilent = monitor?.isSilent(nowMs) ?? false;
         state.probe = monitor?.probeResult(state.cidr.ip) ?? 'pending';
       }

@@ -96,9 +96,9 @@ export function acmeFindings(state: ReadonlyState, nowMs = Date.now()): Finding[
       const summary = warningOf(view, nowMs);
       const warnings = at < WARNINGS_MAX_COUNT ? [summary] : at === WARNINGS_MAX_COUNT ? [rest] : [];
       const finding = { code: 'certificate-order-failed', subject: view.name, summary, warnings } as const;
-      if (Date.parse(view.validTo ?? '') > nowMs) return { ...finding, graceMs: view.fault === '' ? WORK_GRACE_MS : 0 };
-      const effect = 'Clients get no valid certificate for its names.';
-      return { ...finding, effect, ...(view.fault === '' ? { graceMs: WORK_GRACE_MS } : { severity: 'critical' }) };
+      const graceMs = view.fault === '' ? WORK_GRACE_MS : 0;
+      if (Date.parse(view.validTo ?? '') > nowMs) return { ...finding, graceMs };
+      return { ...finding, graceMs, effect: 'Clients get no valid certificate for its names.' };
     });
 }
 

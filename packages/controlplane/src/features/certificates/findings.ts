@@ -1,22 +1,18 @@
 /** Reports certificates that expire soon or lack an intermediate. The status has its own warnings about them. */
 import type { Finding } from '../../node/finding.ts';
 import { certificateWarnings, expiryWarning, type LocalAge } from '../../secrets/credential-store.ts';
-import type { ReadonlyState } from '../../state-machine/index.ts';
 
 const sinceMsOf = ({ warnFrom }: LocalAge): number => Date.parse(warnFrom);
 
 /** For the certificates in the configuration. */
-export function configuredFindings(state: ReadonlyState, ages: readonly LocalAge[]): Finding[] {
-  const isServed = (name: string): boolean =>
-    [...state.listeners.entries()].some(([, { tls }]) => tls?.certificates.includes(name) === true);
+export function configuredFindings(ages: readonly LocalAge[]): Finding[] {
   return ages.flatMap((age) => {
     const { name: subject, daysLeft, missingIssuer = null } = age;
     const found: Finding[] = [];
     const expiry = expiryWarning(age);
     if (expiry !== null) {
-      const isFailing = daysLeft < 0 && isServed(subject);
-      const outage = isFailing && ({ severity: 'critical', effect: 'Clients reject it.' } as const);
-      found.push({ code: 'certificate-expiring', subject, summary: expiry, sinceMs: sinceMsOf(age), ...outage });
+      const effect = daysLeft < 0 && { effect: 'Clients that get it reject it.' };
+      found.push({ code: 'certificate-expiring', subject, summary: expiry, sinceMs: sinceMsOf(age), ...effect });
     }
     if (missingIssuer !== null)
       found.push({ code: 'certificate-incomplete', subject, summary: certificateWarnings(age).at(-1) ?? '' });

@@ -16,7 +16,7 @@ export const certificates: Feature = ({ api, credentials }) => {
       const ages = credentials.ages(Date.now());
       return [expiryFamily(ages), warningFamily(ages), chainFamily(ages)];
     },
-    clusterFindings: (state) => configuredFindings(state, credentials.configuredAges(Date.now())),
+    clusterFindings: () => configuredFindings(credentials.configuredAges(Date.now())),
     attach: () => ({ findings: () => ownFindings(api.nodeId, credentials.ownAges(Date.now())) }),
     close: () => statusList.clear(),
   };

@@ -1,6 +1,6 @@
 /**
  * Refuses roots of files and Unix sockets that the node settings do not allow, and reports those that a node cannot use.
- * @dependsOn configuration
+ * @dependsOn configuration, steering
  */
 import { resolve } from 'node:path';
 import { errorText } from '@flotilla/shared';
@@ -11,8 +11,9 @@ import { addRoute } from '../../api/route.ts';
 import type { Feature } from '../../node/feature.ts';
 import { type Allowed, checkPaths } from './check-members.ts';
 import { PathInspector, type PathReport } from './inspect.ts';
+import { Lacks } from './lacks.ts';
 import { unusableRoots } from './new-roots.ts';
-import { configuredPaths } from './references.ts';
+import { configuredPaths, type LocalPath, neededPaths } from './references.ts';
 
 const RootQuery = closed({
   root: Type.Optional(Type.String({ description: 'A root to check instead of the configured paths.' })),
@@ -68,6 +69,22 @@ export const localPaths: Feature = ({ api, settings }) => {
           return { items: (await Promise.all([inspect(), ...others.map(reportsOf)])).flat() };
         },
       );
+    },
+    attach(member) {
+      let needed: readonly LocalPath[] | null = null;
+      const lacks = new Lacks(async () => {
+        needed ??= neededPaths(member.host.state);
+        return needed.length === 0 ? [] : inspector.inspect(needed);
+      });
+      return {
+        onRouting: () => (needed = null),
+        onChange: ({ config }) => (needed = config ? null : needed),
+        onNodeRound() {
+          if (member.opened && !witness) void lacks.check();
+          member.service('steering').handicaps.lackingCount = lacks.count;
+        },
+        findings: () => lacks.findings(node),
+      };
     },
     async checkChange(request, draft) {
       const warnings = await checkPaths(api, allowed, request, draft);

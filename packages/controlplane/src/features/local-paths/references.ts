@@ -29,6 +29,14 @@ export function configuredPaths(state: ReadonlyState): Found {
   return found;
 }
 
+/** Like `configuredPaths`, but without the sockets of backends that are out of service. */
+export function neededPaths(state: ReadonlyState): LocalPath[] {
+  const found: Found = new Map();
+  for (const [, listener] of state.listeners.entries()) collect(listener, '', found);
+  for (const [, { config }] of state.backends.entries()) if (config.state === 'enabled') collect(config, '', found);
+  return [...found.values()];
+}
+
 export function addedPaths(state: ReadonlyState, draft: Draft): LocalPath[] {
   const added: Found = new Map();
   collect(draft.type === 'config.rollback' ? readRollback(state, draft) : contentOf(draft), '', added);

@@ -142,7 +142,7 @@ it('loses no message and keeps their order through failures and new leaders, and
       if (now.isNewLeader) leader = elect();
       if (now.isNewLeader && log.state.outbox.size > 0) seen.inherited++;
       for (let second = 0; second < now.seconds; second++) {
-        const times = { membersStableMs: Infinity, nowMs: log.nowMs, wallMs: 0 };
+        const times = { isDown: () => false, nowMs: log.nowMs, wallMs: 0 };
         const update = leader.planner.plan({ ...now, recorded: log.state.problems, ...times });
         if (update !== null && now.lost !== 'proposals') log.run({ type: 'cluster.problems', ...update });
         for (const [id, { message }] of log.state.outbox.entries()) committed.set(id, message);

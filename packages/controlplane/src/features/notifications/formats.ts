@@ -1,13 +1,13 @@
 /** Turns a message into the body and header fields of a request for each kind of receiver. */
-import { type Problem, worstSeverity } from '@flotilla/shared';
+import { compareProblems, type Problem, worstSeverity } from '@flotilla/shared';
 import type { WebhookConfig } from '@flotilla/shared/schema';
 import type { EndedProblem, Message } from './state/tables.ts';
 import { plainLine } from './text.ts';
 
-/** Slack recommends at most 4,000 characters, and ntfy turns more than 4,096 bytes into an attachment. */
-const TEXT_MAX_BYTES = 3_900;
+/** Discord, which accepts Slack's format, rejects more than 2,000 characters. The other receivers allow more. */
+const TEXT_MAX_BYTES = 2_000;
 /** The list of problems must leave room for the title and the footer of a message. */
-const ITEMS_MAX_BYTES = TEXT_MAX_BYTES - 900;
+const ITEMS_MAX_BYTES = TEXT_MAX_BYTES - 500;
 /** Even in base64, this stays below ntfy's limit of 1 KB. */
 const TITLE_MAX_CHARS = 120;
 const ZERO_WIDTH_SPACE = '\u200b';
@@ -26,6 +26,8 @@ export interface Notification extends Message {
 }
 
 export interface Payload {
+  /** The default is POST. */
+  readonly method?: 'GET';
   readonly headers: Readonly<Record<string, string>>;
   readonly body: string;
 }
@@ -44,7 +46,7 @@ const FORMATS: Readonly<Record<WebhookConfig['format'], (notification: Notificat
     return { headers: JSON_TYPE, body };
   },
   slack(notification) {
-    const text = `${escapeSlack(titleOf(notification))}\n\n${textOf(notification, escapeSlack)}`;
+    const text = clipped(`${escapeSlack(titleOf(notification))}\n\n${textOf(notification, escapeSlack)}`);
     const plain = { mrkdwn: false, parse: 'none', link_names: false, unfurl_links: false, unfurl_media: false };
     return { headers: JSON_TYPE, body: JSON.stringify({ text, ...plain }) };
   },
@@ -59,10 +61,18 @@ const FORMATS: Readonly<Record<WebhookConfig['format'], (notification: Notificat
     };
     return { headers, body: textOf(notification, breakLinks) };
   },
+  heartbeat: () => ({ method: 'GET', headers: {}, body: '' }),
 };
 
-export const formatPayload = (format: WebhookConfig['format'], notification: Notification): Payload =>
-  FORMATS[format](notification);
+/** What clients suffer comes first, and so gives the message its title. */
+export function formatPayload(format: WebhookConfig['format'], notification: Notification): Payload {
+  const { problems, ended } = notification;
+  return FORMATS[format]({
+    ...notification,
+    problems: problems.toSorted(compareProblems),
+    ended: ended.toSorted(compareProblems),
+  });
+}
 
 function titleOf(notification: Notification): string {
   const { cluster, problems, ended, omittedCount, omittedEndedCount, testFrom } = notification;
@@ -88,6 +98,9 @@ function textOf(notification: Notification, escape: Escape): string {
   const more = moreCount > 0 ? [`Not shown: ${moreCount}. See: flotilla problems`] : [];
   return [...parts, ...shown, ...more, `Message ${id}`].join('\n\n');
 }
+
+/** A title that needs much escaping can exceed its room. */
+const clipped = (text: string): string => text.slice(0, TEXT_MAX_BYTES).toWellFormed();
 
 /** A message can arrive hours late, so the time at which it is received says nothing. */
 const timeText = (iso: string): string => iso.replace(/\.\d+Z$/, 'Z');

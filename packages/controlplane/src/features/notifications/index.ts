@@ -6,18 +6,22 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { LEVEL_OF } from '@flotilla/shared';
+import type { ApiContext } from '../../api/context.ts';
 import type { Feature } from '../../node/feature.ts';
 import { type Finding, findingOf } from '../../node/finding.ts';
 import type { MemberHooks } from '../../node/member-hooks.ts';
 import type { Member } from '../../node/member.ts';
 import { logTaskFailure } from '../../node/task-failure.ts';
+import { isRestoredStore } from '../../recovery/restore.ts';
 import { clusterLevel } from '../../state-machine/index.ts';
 import { Courier } from './courier.ts';
+import { Heartbeat } from './heartbeat.ts';
 import { OutageReporter } from './outage-reporter.ts';
 import { Planner } from './planner.ts';
+import { Relay } from './relay.ts';
 import { addNotificationRoutes } from './routes.ts';
 import { Sender } from './sender.ts';
-import { queueOf } from './state/outbox.ts';
+import { configuredReceivers, createMessage, queueOf } from './state/outbox.ts';
 import type { ProblemChange, WebhookRow } from './state/tables.ts';
 
 /** Rounds are 500 ms apart and not exact, so this selects every second one. */
@@ -40,7 +44,7 @@ declare module '../../node/member-hooks.ts' {
 export const notifications: Feature = ({ api, settings }) => {
   const sender = new Sender(api.sealing.keyring, settings.clusterName);
   return {
-    attach: (member) => attach(member, sender),
+    attach: (member) => attach(member, sender, api),
     routes: (app) => addNotificationRoutes(app, api, sender),
     clusterFindings: ({ webhooks }) => [...webhooks.entries()].flatMap(([name, row]) => webhookFinding(name, row)),
     close: () => sender.close(),
@@ -56,19 +60,37 @@ function webhookFinding(subject: string, { error, droppedCount }: WebhookRow): F
   return findingOf(warnings, { code: 'notification-failing', subject });
 }
 
-function attach(member: Member, sender: Sender): MemberHooks {
+const TRIAL_WARNING =
+  'this node sends no notifications, because it runs a restored backup with a port offset, as a trial does';
+
+function attach(member: Member, sender: Sender, api: ApiContext): MemberHooks {
   const { host } = member;
+  const { dataDir, portOffset } = member.options.settings;
+  const mayBeTrial = portOffset !== 0 && isRestoredStore(dataDir);
+  // The receivers of a trial are those of the real cluster, which its messages and heartbeats would misrepresent.
+  const isTrial = (): boolean => mayBeTrial && host.state.members.size <= 1;
   const listeners: Listener[] = [];
   const publish: Listener = (change) => listeners.forEach((listener) => listener(change));
   member.provide('lastingProblems', { subscribe: (listener) => void listeners.push(listener) });
   const outages = new OutageReporter(member, sender, publish);
-  const courier = leaderCourier(member, sender);
+  const relay = new Relay(host, sender, (id, call) => api.callMember(id, call));
+  const courier = leaderCourier(member, relay);
+  const heartbeat = new Heartbeat(
+    (webhook) => relay.send(webhook, createMessage('', 0, {})),
+    () => performance.now(),
+  );
   let isStopping = false;
   const deliver = (): void => {
-    if (host.state.outbox.size > 0 && !isStopping) courier.run(host.state.webhooks.sortedKeys());
+    if (isStopping || isTrial()) return;
+    if (host.state.outbox.size > 0) courier.run(host.state.webhooks.sortedKeys());
+    const heartbeats = configuredReceivers(host.state).filter(({ format }) => format === 'heartbeat');
+    heartbeat.run(
+      heartbeats.map(({ urlSecret }) => urlSecret),
+      () => isWell(member),
+    );
   };
   const checkOutage = (): void => {
-    if (!isStopping) outages.check();
+    if (!isStopping && !isTrial() && !member.conditions().removed) outages.check();
   };
   return {
     start: () => void outages.load(),
@@ -80,13 +102,27 @@ function attach(member: Member, sender: Sender): MemberHooks {
       if (items.secrets.size > 0) courier.retryNow();
     },
     leaderTasks: [{ run: recordingTask(member) }, { run: deliver }],
-    findings: () => [...outages.errors].flatMap(([name, error]) => webhookFinding(name, { error, droppedCount: 0 })),
+    findings: () => [
+      ...[...outages.errors].flatMap(([name, error]) => webhookFinding(name, { error, droppedCount: 0 })),
+      ...(host.status().role === 'leader' ? heartbeat.findings() : []),
+      ...findingOf(isTrial() && configuredReceivers(host.state).length > 0 ? [TRIAL_WARNING] : [], {
+        code: 'notification-failing',
+        subject: host.nodeId,
+      }),
+    ],
     async stop() {
       isStopping = true;
       const settled = Promise.all([courier.settled(), outages.courier.settled()]).then(() => outages.saved());
       await Promise.race([settled, sleep(STOP_WAIT_MS, undefined, { ref: false })]);
     },
   };
+}
+
+/** A warning can last for weeks, so only one about the messages themselves stops the heartbeats. */
+function isWell(member: Member): boolean {
+  const { items, isComplete } = member.service('problems').list();
+  const isMute = Iterator.from(member.host.state.webhooks.entries()).some(([, { error }]) => error !== null);
+  return isComplete && !isMute && items.every(({ severity }) => severity !== 'critical');
 }
 
 function recordingTask(member: Member): (leaderSinceMs: number) => Promise<void> {
@@ -101,13 +137,11 @@ function recordingTask(member: Member): (leaderSinceMs: number) => Promise<void>
     const { items, isComplete, omittedCount } = member.service('problems').list();
     // A problem that did not fit into the list has not ended. The worst come first, so planned work is omitted first.
     const isTruncated = omittedCount > 0 && items.at(-1)?.severity !== 'planned';
-    const { members, meta } = host.state;
-    const changedMs = Math.max(...Array.from(members.entries(), ([, { aliveSinceMs }]) => aliveSinceMs));
     const update = term.planner.plan({
       items: items.filter(({ code }) => code !== 'no-quorum'),
       isComplete: isComplete && !isTruncated,
       recorded: host.state.problems,
-      membersStableMs: meta.logTimeMs - changedMs,
+      isDown: (node) => host.state.members.get(node)?.alive === false,
       nowMs,
       wallMs: Date.now(),
     });
@@ -115,10 +149,10 @@ function recordingTask(member: Member): (leaderSinceMs: number) => Promise<void>
   };
 }
 
-function leaderCourier({ host, options: { log } }: Member, sender: Sender): Courier {
+function leaderCourier({ host, options: { log } }: Member, relay: Relay): Courier {
   return new Courier({
     next: (webhook) => queueOf(host.state, webhook)[0],
-    send: (webhook, message) => sender.send(host.state, webhook, message),
+    send: (webhook, message) => relay.send(webhook, message),
     async report(report) {
       const { webhook, id, error, isDropped } = report;
       if (error !== null && !isDropped && host.state.webhooks.get(webhook)?.error === error) return;

@@ -3,14 +3,10 @@
 /** How long a problem must have been present before it is reported. An election or a retried check is shorter. */
 export const CRITICAL_AFTER_MS = 10_000;
 export const WARNING_AFTER_MS = 30_000;
-/** The traffic shows only after up to 20 s which sites fail with a pool, and they belong into the same message. */
-export const POOL_DOWN_AFTER_MS = 25_000;
 /** How long a problem must have been absent before its end is reported. */
 export const ENDED_AFTER_MS = 20_000;
 /** A problem that returns within this time of its end is flapping. It must then stay away for as long. */
 export const FLAPPING_MS = 300_000;
-/** A problem that disappears within this time of a restart or an election may only have been forgotten. */
-export const SETTLING_MS = 15_000;
 /** Problems that begin or end within this time of each other share a message, and messages are this far apart. */
 export const TOGETHER_MS = 5_000;
 /** A thread that did not run saw nothing, so a longer gap between two checks counts as this much. */

@@ -87,6 +87,9 @@ export class OutageReporter {
     const { nodeId, state } = member.host;
     return {
       problem,
+      unheld: items.flatMap(({ code, severity, subject }) =>
+        code === 'address-without-holder' && severity === 'critical' ? subject : [],
+      ),
       self: { id: nodeId, appliedIndex: state.meta.index, logTimeMs: state.meta.logTimeMs },
       peers: member.peerApis().map(({ id }) => [id, member.peers.view(id)]),
     };

@@ -26,6 +26,8 @@ export interface Outage {
 
 export interface Loss {
   readonly problem: Problem;
+  /** The virtual addresses that no node holds, as far as this one can see. */
+  readonly unheld?: readonly string[];
   readonly self: { readonly id: string; readonly appliedIndex: number; readonly logTimeMs: number };
   readonly peers: readonly (readonly [id: string, view: Pick<PeerView, 'reachable' | 'current' | 'appliedIndex'>])[];
 }
@@ -92,7 +94,7 @@ function isReporter({ self, peers }: Loss): boolean {
 }
 
 /** Words the problem so that it claims only what this node can know. */
-function describe({ problem, self: { id }, peers }: Loss): Problem {
+function describe({ problem, unheld = [], self: { id }, peers }: Loss): Problem {
   if (peers.some(([, { current }]) => current))
     return plainProblem({
       ...problem,
@@ -100,16 +102,19 @@ function describe({ problem, self: { id }, peers }: Loss): Problem {
       effect: `${id} applies no changes; the other nodes do.`,
     });
   const reached = peers.flatMap(([name, { reachable }]) => (reachable ? name : []));
+  const addresses = `${unheld[0]}${unheld.length > 1 ? ` and ${unheld.length - 1} more addresses` : ''}`;
+  const harm = (doubt: string): string =>
+    unheld.length === 0 ? '' : `Clients cannot connect to ${addresses}${doubt}. `;
   // The missing nodes are too few to have a quorum of their own.
   if (peers.length === 0 || (reached.length > 0 && 2 * (reached.length + 1) > peers.length))
-    return plainProblem(problem);
+    return plainProblem({ ...problem, summary: harm('') + problem.summary });
   const summary =
     reached.length === 0
       ? `${id} reaches no other node: either they are down, or ${id} is cut off.`
       : `${id} reaches only ${reached.join(', ')}: either the other nodes are down, or these are cut off.`;
   return plainProblem({
     ...problem,
-    summary,
+    summary: harm(', unless the other nodes still run') + summary,
     effect: `${id} refuses changes; if the others are down, so does the cluster.`,
   });
 }

@@ -15,16 +15,16 @@ function leader() {
   let planner = new Planner();
   let nowMs = 0;
   let seenCount = 0;
-  let restartedMs = -Infinity;
+  const down = new Set<string>();
   return {
     log,
     elect: () => void (planner = new Planner()),
-    restartNode: () => void (restartedMs = nowMs),
+    down,
     /** Shows the same list for some seconds, and returns the new messages as `+begun -ended`. */
     run(seconds: number, items: readonly Problem[], isComplete = true): string[] {
       for (let second = 0; second < seconds; second++) {
         nowMs += 1_000;
-        const times = { membersStableMs: nowMs - restartedMs, nowMs, wallMs: nowMs };
+        const times = { isDown: (node: string) => down.has(node), nowMs, wallMs: nowMs };
         const update = planner.plan({ items, isComplete, recorded: log.state.problems, ...times });
         if (update !== null) log.run({ type: 'cluster.problems', ...update });
       }
@@ -39,7 +39,7 @@ function leader() {
 
 it.each([
   [OVERLOAD, 10],
-  [POOL, 25],
+  [POOL, 10],
   [BACKEND, 30],
 ])('reports a problem once after its delay, and its end after 20 s (%#)', (item, seconds) => {
   const { run } = leader();
@@ -78,12 +78,29 @@ it('ends nothing while the list is incomplete, also under a new leader', () => {
   expect(run(60, [OVERLOAD])).toEqual([]);
 });
 
-it.each(['restartNode', 'elect'] as const)('does not end a failing site that was only forgotten (%s)', (event) => {
-  const cluster = leader();
-  expect(cluster.run(60, [SITE])).toEqual(['+shop']);
-  cluster[event]();
-  expect([...cluster.run(120, []), ...cluster.run(60, [SITE])]).toEqual([]);
-  expect(cluster.run(310, [])).toEqual(['-shop']);
+it('does not end a problem that is muted, but only one that has gone', () => {
+  const { run } = leader();
+  expect(run(60, [SITE])).toEqual(['+shop']);
+  expect([...run(600, [{ ...SITE, severity: 'planned' }]), ...run(60, [SITE])]).toEqual([]);
+  expect([...run(60, [{ ...SITE, severity: 'planned' }]), ...run(30, [])]).toEqual(['-shop']);
+});
+
+it('does not end the problem of a node while that node is down', () => {
+  const { run, down } = leader();
+  expect(run(60, [warning('disk-full:n2')])).toEqual(['+n2']);
+  down.add('n2');
+  expect(run(600, [])).toEqual([]);
+  down.clear();
+  expect(run(30, [])).toEqual(['-n2']);
+});
+
+it('stores the problems of a message in the order of feature level 9, which does not know later codes', () => {
+  const { run, log } = leader();
+  run(
+    15,
+    ['site-failing:a', 'no-quorum:b', 'node-unreachable:d', 'address-unreachable:c'].map((id) => problem(id)),
+  );
+  expect(queueOf(log.state, 'hook')[0]?.problems.map(({ subject }) => subject)).toEqual(['c', 'd', 'b', 'a']);
 });
 
 it('reports each time that a warning becomes critical, but not the reverse', () => {
@@ -99,9 +116,9 @@ it('reports each time that a warning becomes critical, but not the reverse', () 
 it('puts a cause and its effects into one message, although they begin and end at different times', () => {
   const { run } = leader();
   const other = warning('disk-full:n1');
-  // The health checks notice a dead pool long before the traffic shows that its site fails.
-  expect([...run(1, [BACKEND]), ...run(18, [POOL, BACKEND])]).toEqual([]);
-  expect(run(10, [SITE, POOL, BACKEND])).toEqual(['+shop +api +b1']);
+  // A dead pool is a warning until the traffic shows that its site fails.
+  expect([...run(1, [BACKEND]), ...run(18, [{ ...POOL, severity: 'warning' }, BACKEND])]).toEqual([]);
+  expect(run(12, [SITE, POOL, BACKEND])).toEqual(['+shop +api +b1']);
   expect(run(35, [SITE, POOL, BACKEND, other])).toEqual(['+n1']);
   // The site is listed until it has served enough requests, and meanwhile has no cause.
   const recovering = { ...SITE, causeId: null };

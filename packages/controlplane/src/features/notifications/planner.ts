@@ -2,14 +2,12 @@
  * Decides which problems have lasted and which have ended. Pure: the times are parameters. Each leader starts with a
  * new planner, so a change of the leader can delay a message, but the recorded problems keep it from being lost or repeated.
  */
-import { isAboutTraffic, type Problem, problemId } from '@flotilla/shared';
+import { type Problem, problemId } from '@flotilla/shared';
 import type { ReadonlySection } from '../../state/state.ts';
 import {
   CRITICAL_AFTER_MS,
   ENDED_AFTER_MS,
   FLAPPING_MS,
-  POOL_DOWN_AFTER_MS,
-  SETTLING_MS,
   STEP_MAX_MS,
   TOGETHER_MS,
   WARNING_AFTER_MS,
@@ -28,8 +26,8 @@ export interface PlannerInput {
   readonly items: readonly Problem[];
   readonly isComplete: boolean;
   readonly recorded: Pick<ReadonlySection<Problem>, 'size' | 'get' | 'entries'>;
-  /** How long ago a member last went down or came back. */
-  readonly membersStableMs: number;
+  /** True for the name of a member that is down. */
+  readonly isDown: (node: string) => boolean;
   /** A monotonic time. */
   readonly nowMs: number;
   readonly wallMs: number;
@@ -59,7 +57,6 @@ export class Planner {
   readonly #endedMs = new Map<string, number>();
   /** The problems that are likely to return, and must stay away for longer. */
   readonly #flapping = new Set<string>();
-  #firstMs: number | undefined;
   #checkedMs = Infinity;
   #proposedMs = -Infinity;
 
@@ -88,11 +85,11 @@ export class Planner {
     };
   }
 
-  #observe({ items, isComplete, recorded, membersStableMs, nowMs, wallMs }: PlannerInput): void {
-    const isSettling = Math.min(membersStableMs, nowMs - (this.#firstMs ??= nowMs)) < SETTLING_MS;
+  #observe({ items, isComplete, recorded, isDown, nowMs, wallMs }: PlannerInput): void {
     const stepMs = Math.max(0, Math.min(nowMs - this.#checkedMs, STEP_MAX_MS));
     this.#checkedMs = nowMs;
     const unplanned = items.filter(({ severity }) => severity !== 'planned');
+    const listed = new Set(items.map(({ id }) => plainLine(id)));
     const present = new Map(unplanned.map((problem) => [plainLine(problem.id), problem]));
     for (const [id, problem] of [...present, ...recorded.entries()]) {
       if (this.#tracks.has(id)) continue;
@@ -100,14 +97,17 @@ export class Planner {
       this.#tracks.set(id, { id, problem, causeId: problem.causeId, isPresent: false, beganMs: nowMs, ...times });
     }
     for (const [id, track] of this.#tracks) {
-      // While a site fails, it is unknown whether its clients would still give up otherwise.
       const { code, subject } = track.problem;
-      const isHidden = code === 'clients-giving-up' && present.has(problemId('site-failing', subject));
+      // A muted problem still exists, a node that is down cannot report its own, and while a site fails, it is unknown
+      // whether its clients would still give up otherwise.
+      const isHidden =
+        (recorded.get(id) !== undefined &&
+          !present.has(id) &&
+          (listed.has(id) || isDown(subject.split('/')[0] ?? ''))) ||
+        (code === 'clients-giving-up' && listed.has(problemId('site-failing', subject)));
       advance(track, present.get(id), { stepMs, isComplete: isComplete && !isHidden, wallMs });
+      if (isHidden) track.lastSeenWallMs = wallMs;
       if (track.isPresent && this.#endedMs.has(id)) this.#flapping.add(id);
-      // A node that stops forgets its failures, and a quiet site takes minutes to show that it still fails.
-      const hasJustGone = !track.isPresent && track.absentMs === 0;
-      if (hasJustGone && isSettling && isAboutTraffic(code)) this.#flapping.add(id);
       if (recorded.get(id) === undefined && track.absentMs >= ENDED_AFTER_MS) {
         this.#tracks.delete(id);
         this.#flapping.delete(id);
@@ -126,9 +126,10 @@ export class Planner {
       const known = recorded.get(track.id);
       const isCritical = track.problem.severity === 'critical';
       if (!track.isPresent || (known !== undefined && (known.severity === 'critical' || !isCritical))) return [];
-      const criticalAfterMs = track.problem.code === 'pool-down' ? POOL_DOWN_AFTER_MS : CRITICAL_AFTER_MS;
-      const isCriticalDue = isCritical && track.criticalMs >= criticalAfterMs;
-      const isDue = isCriticalDue || (known === undefined && track.presentMs >= WARNING_AFTER_MS);
+      const isCriticalDue = isCritical && track.criticalMs >= CRITICAL_AFTER_MS;
+      // Clients have already been failing for a while when a node is found unreachable.
+      const warningAfterMs = track.problem.code === 'node-unreachable' ? CRITICAL_AFTER_MS : WARNING_AFTER_MS;
+      const isDue = isCriticalDue || (known === undefined && track.presentMs >= warningAfterMs);
       return { track, isDue, lastedMs: known === undefined ? track.presentMs : track.criticalMs };
     });
     const due = unreported.filter(({ isDue }) => isDue).map(({ track }) => track);

@@ -1,4 +1,4 @@
-/** The route that sends a test message to the webhooks. */
+/** The routes that make a node send a test, or a message that the leader cannot deliver itself. */
 import { randomBytes } from 'node:crypto';
 import { type ApiResponse, FlotillaError } from '@flotilla/shared';
 import { closed, id } from '@flotilla/shared/schema';
@@ -10,7 +10,7 @@ import { addRoute } from '../../api/route.ts';
 import { type ClusterHost, nameOf } from '../../host/cluster-host.ts';
 import { SEND_TIMEOUT_MS } from './limits.ts';
 import type { Sender } from './sender.ts';
-import { configuredWebhooks, createMessage } from './state/outbox.ts';
+import { configuredReceivers, createMessage, queueOf } from './state/outbox.ts';
 
 type TestResponse = ApiResponse<'POST /v1/notifications/test'>;
 
@@ -21,7 +21,37 @@ const TestBody = closed({
   node: Type.Optional(id('The node that sends. The default is the leader, or without one the node that is called.')),
 });
 
+const RelayBody = closed({
+  urlSecret: id('The secret of the webhook.'),
+  id: Type.String({ description: 'A message that waits for the webhook. A heartbeat needs none.' }),
+});
+
 export function addNotificationRoutes(app: FastifyInstance, api: ApiContext, sender: Sender): void {
+  addRoute(
+    app,
+    'POST /v1/notifications/relay',
+    {
+      config: { role: 'operator' },
+      schema: {
+        tags: ['cluster'],
+        summary: 'Internal: deliver a message for the leader',
+        querystring: NoQuery,
+        body: RelayBody,
+      },
+    },
+    (request) => {
+      const { state } = api.host();
+      const { urlSecret, id: messageId } = request.body as Type.Static<typeof RelayBody>;
+      const isHeartbeat = configuredReceivers(state).some(
+        (item) => item.urlSecret === urlSecret && item.format === 'heartbeat',
+      );
+      const message = isHeartbeat
+        ? createMessage('', 0, {})
+        : queueOf(state, urlSecret).find((item) => item.id === messageId);
+      if (message === undefined) throw new FlotillaError('NOT_FOUND', 'no such message waits for this webhook');
+      return sender.send(state, urlSecret, message);
+    },
+  );
   addRoute(
     app,
     'POST /v1/notifications/test',
@@ -43,7 +73,7 @@ export function addNotificationRoutes(app: FastifyInstance, api: ApiContext, sen
 }
 
 async function sendTest(host: ClusterHost, sender: Sender, only: string | undefined): Promise<TestResponse> {
-  const webhooks = configuredWebhooks(host.state).filter(({ urlSecret }) => (only ?? urlSecret) === urlSecret);
+  const webhooks = configuredReceivers(host.state).filter(({ urlSecret }) => (only ?? urlSecret) === urlSecret);
   if (webhooks.length === 0)
     throw new FlotillaError('CONFLICT', only === undefined ? 'there is no webhook' : `no webhook uses "${only}"`, {
       hint: 'Store its URL with `flotilla secrets set NAME`, and add it to `settings.notify`.',

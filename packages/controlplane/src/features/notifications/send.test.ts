@@ -75,18 +75,35 @@ it.each(['x', '&', '€', '😀'])('stays within the limits of Slack and ntfy wi
   const { headers, body } = formatPayload('ntfy', notification);
   expect(headers['x-title']?.length).toBeLessThan(1_024);
   for (const sent of [body, JSON.parse(formatPayload('slack', notification).body).text as string]) {
-    expect(Buffer.byteLength(sent)).toBeLessThan(4_000);
+    expect(Buffer.byteLength(sent)).toBeLessThanOrEqual(2_000);
     expect(sent.isWellFormed()).toBe(true);
     expect(sent).toMatch(/Not shown: \d+\. See: flotilla problems\n\nMessage m-1$/);
   }
 });
 
-it.each(WEBHOOK_FORMATS)('posts %s with its id, and with the credentials of the URL', async (format) => {
+it('calls a heartbeat without a message', async () => {
   const { host, requests } = await receiver();
-  expect(await send({ url: `http://:t%40k@${host}/a?b=c\n`, format }, about(POOL), NEVER)).toEqual({ error: null });
-  expect(requests).toMatchObject([{ url: '/a?b=c', headers: { authorization: `Basic ${btoa(':t@k')}` } }]);
-  expect(requests[0]?.body).toContain('m-1');
+  expect(await send({ url: `http://${host}/ping`, format: 'heartbeat' }, about(POOL), NEVER)).toEqual({ error: null });
+  expect(requests).toMatchObject([{ url: '/ping', body: '' }]);
 });
+
+it('names a failing site in the title, before its cause', () => {
+  const { body } = formatPayload('json', {
+    ...about(POOL),
+    problems: [problem('no-quorum:cluster'), problem('site-failing:shop.test')],
+  });
+  expect(JSON.parse(body).title).toContain('CRITICAL: site-failing shop.test');
+});
+
+it.each(WEBHOOK_FORMATS.filter((format) => format !== 'heartbeat'))(
+  'posts %s with its id, and with the credentials of the URL',
+  async (format) => {
+    const { host, requests } = await receiver();
+    expect(await send({ url: `http://:t%40k@${host}/a?b=c\n`, format }, about(POOL), NEVER)).toEqual({ error: null });
+    expect(requests).toMatchObject([{ url: '/a?b=c', headers: { authorization: `Basic ${btoa(':t@k')}` } }]);
+    expect(requests[0]?.body).toContain('m-1');
+  },
+);
 
 it.each([
   [307, { location: '/other' }, { error: 'status 307, and redirects are not followed' }],

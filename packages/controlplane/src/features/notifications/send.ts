@@ -41,9 +41,9 @@ export async function send(
   const parsed = /\s/.test(url.trim()) ? null : URL.parse(url.trim());
   if (parsed?.protocol !== 'https:' && parsed?.protocol !== 'http:')
     return { error: 'the secret is not one URL that starts with https:// or http://' };
-  const { headers, body } = formatPayload(format, notification);
+  const { method = 'POST', headers, body } = formatPayload(format, notification);
   try {
-    const request = { method: 'POST', headers: { ...headers, 'user-agent': 'flotilla' }, body, signal };
+    const request = { method, headers: { ...headers, 'user-agent': 'flotilla' }, body, signal };
     const response = await openRequest(parsed, { ...request, agent: false });
     response.destroy();
     return resultOf(response);

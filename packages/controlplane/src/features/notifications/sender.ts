@@ -4,7 +4,7 @@ import type { ReadonlyState } from '../../state/state.ts';
 import type { Notification } from './formats.ts';
 import { SEND_TIMEOUT_MS } from './limits.ts';
 import type { SendResult } from './send.ts';
-import { configuredWebhooks } from './state/outbox.ts';
+import { configuredReceivers } from './state/outbox.ts';
 
 export class Sender {
   readonly #keyring: Keyring;
@@ -17,7 +17,7 @@ export class Sender {
   }
 
   async send(state: ReadonlyState, webhook: string, message: Omit<Notification, 'cluster'>): Promise<SendResult> {
-    const format = configuredWebhooks(state).find(({ urlSecret }) => urlSecret === webhook)?.format;
+    const format = configuredReceivers(state).find(({ urlSecret }) => urlSecret === webhook)?.format;
     const stored = state.secrets.get(webhook)?.value;
     if (format === undefined || stored === undefined) return { error: 'the webhook is no longer configured' };
     if (stored === '') return { error: 'the secret is empty, because the backup did not include it' };

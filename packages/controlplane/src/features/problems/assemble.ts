@@ -4,6 +4,7 @@ import {
   compareProblems,
   oneLine,
   type Problem,
+  type ProblemCode,
   PROBLEM_SEVERITIES,
   problemId,
 } from '@flotilla/shared';
@@ -13,6 +14,8 @@ import { DEFAULTS } from './defaults.ts';
 /** A summary can quote a long error of a backend, a certificate authority or a provider. */
 const SUMMARY_MAX_CHARS = 500;
 const NAMED_NODES_MAX_COUNT = 4;
+/** These harm only the clients that come, so they are critical only as the cause of a failing site. */
+const LATENT_CODES: readonly ProblemCode[] = ['pool-down', 'certificate-expiring', 'certificate-order-failed'];
 
 /** The problems that one node finds. */
 export type NodeReport = ApiResponse<'GET /v1/problems/own'>;
@@ -34,7 +37,7 @@ export class Onsets {
     const previous = this.#firstMs;
     this.#firstMs = new Map();
     return findings.map((finding) => {
-      const { code, subject, sinceLogMs, graceMs = 0, causeIds = [] } = finding;
+      const { code, subject, sinceLogMs, graceMs = 0, causeIds = [], seenOn } = finding;
       const id = problemId(code, subject);
       const firstMs = this.#firstMs.getOrInsert(id, previous.get(id) ?? nowMs);
       const sinceMs = finding.sinceMs ?? (sinceLogMs === undefined ? firstMs : sinceLogMs + logOffsetMs);
@@ -50,6 +53,7 @@ export class Onsets {
         next,
         causeId: null,
         causeIds,
+        ...(seenOn && { seenOn }),
       };
     });
   }
@@ -81,7 +85,7 @@ export function mergeProblems({ common, byNode, memberCount, hasQuorum, muted = 
   for (const [id, group] of Map.groupBy(reported, ({ item }) => item.id)) {
     const worst = group.map(({ item }) => item).reduce((a, b) => (isWorse(b, a) ? b : a));
     const since = group.reduce((earliest, { item }) => (item.since < earliest ? item.since : earliest), worst.since);
-    const nodes = [...new Set(group.map(({ node }) => node))];
+    const nodes = [...new Set(group.flatMap(({ node, item }) => item.seenOn ?? node))];
     const summary = memberCount > 1 ? withNodes(worst, nodes) : worst.summary;
     merged.set(id, { ...worst, since, summary, causeIds: group.flatMap(({ item }) => item.causeIds) });
   }
@@ -92,18 +96,23 @@ export function mergeProblems({ common, byNode, memberCount, hasQuorum, muted = 
   for (const [id, item] of merged)
     if (muted.includes(id) || muted.includes(item.code))
       merged.set(id, { ...item, severity: 'planned', summary: `Muted: ${item.summary}` });
-  return Array.from(merged.values(), ({ causeIds, ...problem }) => ({
-    ...problem,
-    next: hasQuorum ? problem.next : withoutQuorum(problem.next),
-    causeId: causeIds.find((id) => (merged.get(id)?.severity ?? 'planned') !== 'planned') ?? null,
-  })).sort(compareProblems);
+  const causeOf = ({ causeIds }: Candidate): string | null =>
+    causeIds.find((id) => (merged.get(id)?.severity ?? 'planned') !== 'planned') ?? null;
+  for (const item of merged.values()) {
+    const cause = item.code === 'site-failing' && item.severity === 'critical' && merged.get(causeOf(item) ?? '');
+    if (cause && LATENT_CODES.includes(cause.code)) merged.set(cause.id, { ...cause, severity: 'critical' });
+  }
+  return Array.from(merged.values(), (item) => {
+    const { causeIds: _causeIds, seenOn: _seenOn, ...problem } = item;
+    return { ...problem, next: hasQuorum ? problem.next : withoutQuorum(problem.next), causeId: causeOf(item) };
+  }).sort(compareProblems);
 }
 
 const isWorse = (a: Problem, b: Problem): boolean =>
   PROBLEM_SEVERITIES.indexOf(a.severity) < PROBLEM_SEVERITIES.indexOf(b.severity);
 
 function withNodes({ subject, summary }: Problem, nodes: readonly string[]): string {
-  if (nodes.length === 1 && subject === nodes[0]) return summary;
+  if (nodes.every((node) => node === subject)) return summary;
   const names = nodes.length > NAMED_NODES_MAX_COUNT ? `${nodes.length} nodes` : nodes.join(', ');
   return `${summary.replace(/\.$/, '')} (seen on ${names}).`;
 }

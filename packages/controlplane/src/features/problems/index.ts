@@ -25,8 +25,13 @@ export const problems: Feature = (node) => {
   let attached: ProblemMonitor | undefined;
   const monitor = (): ProblemMonitor | undefined => (node.gate.member === null ? undefined : attached);
   node.publisher.subscribe({
-    onFailure: (line) => monitor()?.traffic.addFailure(line, Date.now()),
-    onRouteCounts: (counts) => monitor()?.traffic.addCounts(counts),
+    onFailure(line) {
+      monitor()?.exchange.traffic.addFailure(line);
+      monitor()?.refusals.add(line, Date.now());
+    },
+    onFailedHandshake: (handshake) => monitor()?.exchange.traffic.addHandshake(handshake),
+    onOpenClients: (clients) => monitor()?.exchange.traffic.addOpen(clients),
+    onRouteCounts: (counts) => monitor()?.exchange.traffic.addCounts(counts),
   });
   return {
     attach(member) {
@@ -38,6 +43,7 @@ export const problems: Feature = (node) => {
         onChange: (changes) => created.onChange(changes),
         onRouting: (snapshot, removed) => created.onRouting(snapshot, removed),
         onRestore: () => created.onRestore(),
+        close: () => created.exchange.close(),
       };
     },
     problemsDigest: () => monitor()?.own().digest,

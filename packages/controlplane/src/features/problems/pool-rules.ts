@@ -25,7 +25,19 @@ export function isUnusual({ backends, verdicts }: ReadonlyState, key: string): b
   return !gradeBackend({ ...row.config, verdict: routedVerdict(health) }).takesNew;
 }
 
-export function poolFindings(state: ReadonlyState, pool: PoolRow, local?: LocalVerdicts): Finding[] {
+/** Who gets the pool. */
+export interface PoolClients {
+  readonly sites: ReadonlySet<string>;
+  /** True if the nodes see it when clients fail. The pool is then critical only once they do. */
+  readonly isObserved: boolean;
+}
+
+export function poolFindings(
+  state: ReadonlyState,
+  pool: PoolRow,
+  clients: PoolClients,
+  local?: LocalVerdicts,
+): Finding[] {
   const backends = backendIds(state, pool).flatMap((id): Backend[] => {
     const key = backendKey(pool.name, id);
     const [row, health] = [state.backends.get(key), state.verdicts.get(key)];
@@ -38,20 +50,31 @@ export function poolFindings(state: ReadonlyState, pool: PoolRow, local?: LocalV
   const fallback = poolFallback(backends, false);
   const found = backends.flatMap((backend) => backendFinding(state, backend) ?? []);
   if (backends.some((backend) => gradeBackend(backend, fallback).takesNew)) return found;
-  const down = poolDown(state, pool, backends);
+  const down: Finding = {
+    ...poolDown(state, pool, backends, titleOf(pool.name, clients)),
+    ...(clients.isObserved && { severity: 'warning' }),
+  };
   const included = { effect: 'No other backend can take its requests.', causeIds: [problemId(down.code, pool.name)] };
   return [down, ...found.map((finding) => ({ ...finding, ...included }))];
 }
 
-function poolDown(state: ReadonlyState, { name, failOpen, health }: PoolRow, backends: readonly Backend[]): Finding {
+/** The pools of providers have generated names, so the host comes first. */
+function titleOf(name: string, { sites }: PoolClients): string {
+  const [first] = sites;
+  if (first === undefined) return `pool ${name}`;
+  return `${first}${sites.size > 1 ? ` and ${sites.size - 1} more` : ''} in pool ${name}`;
+}
+
+function poolDown(state: ReadonlyState, pool: PoolRow, backends: readonly Backend[], title: string): Finding {
+  const { name, failOpen, health } = pool;
   const fields = { code: 'pool-down', subject: name } as const;
   const [first] = backends;
   if (first === undefined)
-    return { ...fields, summary: `Pool ${name} has no backends`, next: `flotilla get pools ${name}` };
+    return { ...fields, summary: `There are no backends for ${title}`, next: `flotilla get pools ${name}` };
   const failed = backends.find(isInService);
   if (failed === undefined) {
     const drained = backends.find(isDrainedByOperator);
-    const summary = `No backend of pool ${name} is in service`;
+    const summary = `No backend of ${title} is in service`;
     return { ...fields, summary, ...(drained && { next: `flotilla undrain ${drained.key}` }) };
   }
   const reason = failureOf(state, failed);
@@ -61,7 +84,7 @@ function poolDown(state: ReadonlyState, { name, failOpen, health }: PoolRow, bac
   const hasTime = backends.every((backend) => isInService(backend) && !backend.isLocal);
   return {
     ...fields,
-    summary: `No backend of pool ${name} is up (${failed.row.config.id}: ${reason})${advice}`,
+    summary: `No backend of ${title} is up (${failed.row.config.id}: ${reason})${advice}`,
     ...(failOpen && { effect: 'Its requests still go to these backends because of failOpen, and may fail.' }),
     ...(hasTime && { sinceLogMs: backends.reduce((latest, item) => Math.max(latest, item.health.sinceMs), 0) }),
   };

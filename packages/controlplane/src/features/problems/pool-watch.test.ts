@@ -59,12 +59,12 @@ it.each<[string, (fixture: Fixture) => unknown, string[]]>([
     'all backends are down',
     (f) => f.fail('b1', 'b2'),
     [
-      'critical pool-down:api',
+      'warning pool-down:api',
       'warning backend-down:api/b1 < pool-down:api',
       'warning backend-down:api/b2 < pool-down:api',
     ],
   ],
-  ['a pool has no backends', (f) => f.configure([]), ['critical pool-down:api']],
+  ['a pool has no backends', (f) => f.configure([]), ['warning pool-down:api']],
   ['a backend is draining', (f) => f.configure([{ state: 'draining' }, {}]), ['planned backend-drained:api/b1']],
   [
     'a backend with weight 0 is down',
@@ -74,7 +74,7 @@ it.each<[string, (fixture: Fixture) => unknown, string[]]>([
   [
     'the last backend is put into maintenance',
     (f) => f.configure([MAINTENANCE]),
-    ['critical pool-down:api', 'planned backend-drained:api/b1 < pool-down:api'],
+    ['warning pool-down:api', 'planned backend-drained:api/b1 < pool-down:api'],
   ],
   ['a deployed backend fails its first check', deploy, ['planned backend-starting:api/b1']],
   [
@@ -96,7 +96,7 @@ it.each<[string, (fixture: Fixture) => unknown, string[]]>([
   [
     'all backends are standbys',
     (f) => f.log.run({ type: 'observe', node: 'n1', incarnation: '1', observations: ['b1', 'b2'].map(standby) }),
-    ['critical pool-down:api'],
+    ['warning pool-down:api'],
   ],
 ])('lists the right problems if %s', (_, act, expected) => {
   const fixture = new Fixture();
@@ -118,6 +118,23 @@ it('dates a pool that is down from the verdict on its last backend', () => {
     since,
     summary: 'No backend of pool api is up (b1: connect refused).',
   });
+});
+
+it('names the host of a pool that is down, and makes that critical once the clients of the site fail', () => {
+  const fixture = new Fixture();
+  fixture.configure([], { match: { host: 'shop.test' }, pool: 'api' });
+  const down = fixture.watch.findings(null);
+  expect(fixture.problems(down)).toMatchObject([
+    { severity: 'warning', summary: 'There are no backends for shop.test in pool api.' },
+  ]);
+  const site = {
+    code: 'site-failing',
+    subject: 'shop.test',
+    summary: 'It fails',
+    causeIds: ['pool-down:api'],
+  } as const;
+  const lines = fixture.problems([...down, site]).map(({ severity, id }) => `${severity} ${id}`);
+  expect(lines).toEqual(['critical site-failing:shop.test', 'critical pool-down:api']);
 });
 
 it('reports a pool that is down only for this node', () => {

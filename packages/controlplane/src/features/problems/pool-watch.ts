@@ -60,8 +60,14 @@ export class PoolWatch {
     const inDns = new Set(dnsPools(state));
     return [...names].flatMap((name) => {
       const row = state.pools.get(name);
-      const found = row === undefined ? [] : poolFindings(state, row, local);
-      return found.length > 0 && (inDns.has(name) || this.#routes().usesPool(name)) ? found : [];
+      const use = this.#routes().useOf(name);
+      if (row === undefined || (use === undefined && !inDns.has(name))) return [];
+      // Clients that DNS sends to a backend never pass a node.
+      const clients = {
+        sites: use?.sites ?? new Set<string>(),
+        isObserved: use?.isObserved === true && !inDns.has(name),
+      };
+      return poolFindings(state, row, clients, local);
     });
   }
 }

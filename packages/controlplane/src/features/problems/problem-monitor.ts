@@ -12,11 +12,13 @@ import { mergeProblems, type NodeReport, Onsets } from './assemble.ts';
 import { FactReader } from './cluster-facts.ts';
 import { Memo } from './memo.ts';
 import { type ClusterFacts, type MemberFacts, nodeFindings } from './node-rules.ts';
+import { OpenFiles } from './open-files.ts';
 import { coreFindings, OwnReport } from './own-report.ts';
 import { PeerReports } from './peer-reports.ts';
 import { PoolWatch } from './pool-watch.ts';
+import { Refusals } from './refusals.ts';
 import { RouteIndex } from './route-index.ts';
-import { TrafficWatch } from './traffic-watch.ts';
+import { TrafficExchange } from './traffic-exchange.ts';
 
 const ITEMS_MAX_COUNT = 500;
 /** For what changes without notice, such as the expiry of a certificate or the end of a grace period. */
@@ -35,13 +37,15 @@ export interface ProblemList {
 export const UNKNOWN: ProblemList = { items: [], omittedCount: 0, isComplete: false, nodes: [] };
 
 export class ProblemMonitor {
-  readonly traffic: TrafficWatch;
+  readonly exchange: TrafficExchange;
+  readonly refusals: Refusals;
   readonly #node: NodeServices;
   readonly #member: Member;
   readonly #facts: FactReader;
   readonly #pools: PoolWatch;
   readonly #peers: PeerReports;
   readonly #onsets = new Onsets();
+  readonly #openFiles = new OpenFiles();
   readonly #ownReport = new OwnReport();
   readonly #own = new Memo(() => this.#findOwn());
   readonly #ofPools = new Memo(() => this.#pools.findings(this.#facts.isWorking ? null : this.#node.publisher.overlay));
@@ -59,7 +63,8 @@ export class ProblemMonitor {
     this.#member = member;
     this.#facts = new FactReader(member);
     this.#pools = new PoolWatch(() => host.state, routes);
-    this.traffic = new TrafficWatch(host.nodeId, routes);
+    this.exchange = new TrafficExchange(node, host, routes);
+    this.refusals = new Refusals(host.nodeId);
     this.#peers = new PeerReports(
       peers,
       (id, call) => node.api.callMember(id, call),
@@ -93,7 +98,7 @@ export class ProblemMonitor {
   onRound(): void {
     if (!this.#member.opened) return;
     const { state, nodeId } = this.#member.host;
-    if (this.traffic.tick(Date.now())) this.#own.invalidate();
+    this.#tick();
     this.own();
     for (const id of state.members.keys()) if (id !== nodeId) void this.#peers.update(id);
     // Every node evaluates changes at once, so that all agree on when a problem without a stored time began.
@@ -102,6 +107,7 @@ export class ProblemMonitor {
 
   onNotWorking(): void {
     this.#hasChanged = true;
+    if (this.#member.opened) this.#tick();
   }
 
   onChange(changes: Changes): void {
@@ -121,6 +127,10 @@ export class ProblemMonitor {
     this.#invalidate();
   }
 
+  #tick(): void {
+    if (this.exchange.tick(Date.now())) this.#own.invalidate();
+  }
+
   get #isOutdated(): boolean {
     return this.#hasChanged || this.#ofPools.hasChanged || this.#ofFeatures.hasChanged;
   }
@@ -135,9 +145,11 @@ export class ProblemMonitor {
     // The pools of a node that is out of service affect no client.
     const isInService = host.state.members.get(host.nodeId)?.ready === true;
     const findings = [
-      ...this.traffic.findings(),
+      ...this.exchange.accounts.findings(Date.now()),
+      ...this.refusals.findings(Date.now()),
       ...(isInService ? this.#pools.localFindings(this.#node.publisher.overlay) : []),
       ...coreFindings(this.#node, this.#member),
+      ...this.#openFiles.findings(host.nodeId),
       ...hooks.flatMap((feature) => feature.findings?.() ?? []),
     ];
     const report = this.#ownReport.build(findings, this.#facts.times());

@@ -9,67 +9,74 @@ import {
 } from '@flotilla/shared';
 import { poolsOf } from '../../metrics/pool-family.ts';
 
-/** The routes of a listener that have the same host and the same pools. Their traffic is evaluated together. */
-export interface SitePart {
-  readonly key: string;
-  readonly listener: string;
+/** A route, with the site whose account gets its traffic. */
+export interface SiteRoute {
+  /** The host of the route, or the name of its listener if it is for all hosts. */
+  readonly site: string;
   readonly host: string | null;
+  readonly route: RouteSpec;
   readonly pools: readonly string[];
   readonly isStream: boolean;
+  /** A redirect from HTTP to HTTPS works even if the site does not. */
+  readonly isPlainRedirect: boolean;
+  readonly isInMaintenance: boolean;
 }
 
-interface Entry {
-  readonly route: RouteSpec;
-  readonly part: SitePart;
+export interface PoolUse {
+  readonly sites: Set<string>;
+  /** False if the kernel forwards clients to it, whose failures no proxy thread sees. */
+  isObserved: boolean;
 }
 
 interface ListenerIndex {
-  /** For the failures that belong to no route. All requests of the listener count for it. */
-  readonly whole: SitePart;
-  readonly byId: ReadonlyMap<string, SitePart>;
-  readonly byHost: ReadonlyMap<string | null, readonly Entry[]>;
+  readonly isStream: boolean;
+  readonly byId: ReadonlyMap<string, SiteRoute>;
+  readonly byHost: ReadonlyMap<string | null, readonly SiteRoute[]>;
 }
 
 export class RouteIndex {
   readonly #specs: ReadonlyMap<string, ListenerSpec>;
   readonly #listeners = new Map<string, ListenerIndex>();
-  #usedPools: ReadonlySet<string> | undefined;
+  #poolUses: ReadonlyMap<string, PoolUse> | undefined;
 
   constructor(listeners: readonly ListenerSpec[]) {
     this.#specs = new Map(listeners.map((spec) => [spec.name, spec]));
   }
 
-  /** A pool behind a maintenance page is not in use. */
-  usesPool(name: string): boolean {
-    this.#usedPools ??= new Set(
-      [...this.#specs.values()]
-        .filter(({ filters }) => !isInMaintenance(filters))
-        .flatMap((spec) =>
-          poolsOf({ ...spec, routes: spec.routes.filter(({ filters }) => !isInMaintenance(filters)) }),
-        ),
-    );
-    return this.#usedPools.has(name);
+  /** Returns undefined if no client gets the pool, as behind a maintenance page. */
+  useOf(pool: string): PoolUse | undefined {
+    return (this.#poolUses ??= poolUses([...this.#specs.values()])).get(pool);
   }
 
-  ofListener(listener: string): SitePart | undefined {
-    return this.#indexOf(listener)?.whole;
+  /** Returns nothing if the site has been removed. */
+  routesOf(site: string): SiteRoute[] {
+    const ofHost = [...this.#specs.keys()].flatMap((listener) => this.#indexOf(listener)?.byHost.get(site) ?? []);
+    return [...ofHost, ...(this.#indexOf(site)?.byHost.get(null) ?? [])];
   }
 
-  ofRoute(listener: string, id: string): SitePart | undefined {
+  /** `key` is `listener/route ID`. */
+  ofKey(key: string): SiteRoute | undefined {
+    const [listener = '', id = ''] = key.split('/');
     return this.#indexOf(listener)?.byId.get(id);
   }
 
-  /** A line does not name its route, but its host, pool and path nearly always determine the part. */
-  ofFailure({ listener, host, serverName, pool = '', target, method }: AccessRecord): SitePart | undefined {
+  ofServerName(listener: string, serverName: string): SiteRoute | undefined {
+    return this.#candidates(listener, serverName)[0];
+  }
+
+  /** A line does not name its route, but its host, pool and path nearly always determine the site. */
+  ofFailure({ listener, host, serverName, pool = '', target, method }: AccessRecord): SiteRoute | undefined {
+    // A connection that was refused before its first request belongs to no site.
+    if (method === undefined && pool === '' && this.#indexOf(listener)?.isStream !== true) return undefined;
+    const candidates = this.#candidates(listener, host ?? serverName ?? '');
+    const fits = ({ route, pools }: SiteRoute): boolean =>
+      pool === '' ? target !== undefined && matchesPath(route, target) : pools.includes(pool);
+    return candidates.find(fits) ?? candidates[0];
+  }
+
+  #candidates(listener: string, host: string): SiteRoute[] {
     const index = this.#indexOf(listener);
-    if (index === undefined || (!index.whole.isStream && method === undefined)) return index?.whole;
-    const fits = ({ route, part }: Entry): boolean =>
-      pool === '' ? target !== undefined && matchesPath(route, target) : part.pools.includes(pool);
-    for (const pattern of hostPatterns(host ?? serverName ?? '')) {
-      const entry = index.byHost.get(pattern)?.find(fits);
-      if (entry !== undefined) return entry.part;
-    }
-    return index.whole;
+    return hostPatterns(host).flatMap((pattern) => index?.byHost.get(pattern) ?? []);
   }
 
   #indexOf(listener: string): ListenerIndex | undefined {
@@ -78,18 +85,39 @@ export class RouteIndex {
   }
 }
 
-function indexListener({ name: listener, protocol, routes }: ListenerSpec): ListenerIndex {
+const hostOf = ({ match }: RouteSpec): string | null => match.host ?? match.sni;
+
+function poolUses(listeners: readonly ListenerSpec[]): Map<string, PoolUse> {
+  const uses = new Map<string, PoolUse>();
+  for (const spec of listeners.filter(({ filters }) => !isInMaintenance(filters)))
+    for (const route of spec.routes.filter(({ filters }) => !isInMaintenance(filters)))
+      for (const pool of poolsOf({ filters: spec.filters ?? [], routes: [route] })) {
+        const use = uses.getOrInsertComputed(pool, () => ({ sites: new Set(), isObserved: true }));
+        const host = hostOf(route);
+        if (host !== null) use.sites.add(host);
+        use.isObserved &&= spec.engine === 'proxy';
+      }
+  return uses;
+}
+
+function indexListener({ name, protocol, routes, filters }: ListenerSpec): ListenerIndex {
   const isStream = protocol !== 'http' && protocol !== 'https';
-  const entries = routes.map((route): Entry => {
-    const host = route.match.host ?? route.match.sni;
-    const pools = routeSplit(route).map(({ pool }) => pool);
-    return { route, part: { key: `${listener}/${host ?? ''}/${pools.join()}`, listener, host, pools, isStream } };
-  });
+  const entries = routes.map(
+    (route): SiteRoute => ({
+      site: hostOf(route) ?? name,
+      host: hostOf(route),
+      route,
+      pools: routeSplit(route).map(({ pool }) => pool),
+      isStream: isStream || route.passthrough === true,
+      isPlainRedirect: protocol === 'http' && route.action.type === 'redirect',
+      isInMaintenance: isInMaintenance(filters) || isInMaintenance(route.filters),
+    }),
+  );
   return {
-    whole: { key: listener, listener, host: null, pools: [], isStream },
+    isStream,
     // Of several routes with the same conditions, the first gets the requests.
-    byId: new Map(entries.toReversed().map(({ route, part }) => [routeId(route), part])),
-    byHost: Map.groupBy(entries, ({ part }) => part.host),
+    byId: new Map(entries.toReversed().map((entry) => [routeId(entry.route), entry])),
+    byHost: Map.groupBy(entries, ({ host }) => host),
   };
 }
 

@@ -7,7 +7,7 @@ import { TEXT_MAX_CHARS } from '../../state-machine/index.ts';
 import { STEERING_REASONS_MAX } from './limits.ts';
 import type { SteeringAgentRow } from './state/tables.ts';
 
-type AgentFacts = Omit<SteeringAgentRow, 'session' | 'sinceMs'>;
+type AgentFacts = Omit<SteeringAgentRow, 'session' | 'sinceMs' | 'lacking'>;
 
 /** `extraReasons` lists problems that the agent itself does not know about. */
 export function agentFacts(

@@ -1,4 +1,5 @@
 /** Keeps this node's row in the `steerers` table up to date: which virtual addresses its steering agent can hold. */
+import { isDeepStrictEqual } from 'node:util';
 import { LEVEL_OF, type SteeringReport } from '@flotilla/shared';
 import { logFailure, type Logger } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../../host/cluster-host.ts';
@@ -6,6 +7,7 @@ import { clusterLevel } from '../../state-machine/index.ts';
 import { activeSteering } from '../configuration/state/index.ts';
 import { agentFacts, unknownFacts } from './agent-report.ts';
 import { STEERING_SETTLED_MS } from './limits.ts';
+import type { AgentReport } from './state/commands.ts';
 import type { PodReach, SteeringAgentRow } from './state/tables.ts';
 
 /** A test instance with a port offset must not take the addresses of the real node: clients would find no listener on them. */
@@ -15,7 +17,16 @@ const PORT_OFFSET_REASON =
 /** A disk counts as slow for this long after a write was overdue. */
 const SLOW_DISK_MS = 5_000;
 
+/** What makes this node the last choice for addresses, apart from what its agent finds. Other features set it. */
+export interface Handicaps {
+  /** The names of the addresses that other nodes could not reach here. */
+  unreachable: readonly string[];
+  /** The number of configured roots and sockets that this node cannot use. */
+  lackingCount: number;
+}
+
 export interface AgentReporterOptions {
+  readonly handicaps: Handicaps;
   readonly host: ClusterHost;
   readonly session: string;
   /** The latest status of the agent, or null if it has not reported yet. */
@@ -43,11 +54,10 @@ export class AgentReporter {
     if (this.#reporting || !host.state.members.has(host.nodeId)) return;
     const row = host.state.steerers.get(host.nodeId);
     const wanted = this.#wantedRow(row);
-    if (wanted === null || JSON.stringify({ ...row, sinceMs: 0 }) === JSON.stringify({ ...wanted, sinceMs: 0 })) return;
+    if (wanted === null || (row !== undefined && isDeepStrictEqual(reportOf(row), wanted))) return;
     this.#reporting = true;
     try {
-      const { sinceMs: _, ...report } = wanted;
-      await host.proposeOwn({ type: 'steerer.report', id: host.nodeId, ...report });
+      await host.proposeOwn({ type: 'steerer.report', id: host.nodeId, ...wanted });
     } catch (error) {
       logFailure(log, error, 'cannot report which addresses this node can hold yet');
     } finally {
@@ -56,7 +66,7 @@ export class AgentReporter {
   }
 
   /** Returns null if there is nothing to report yet. */
-  #wantedRow(row: SteeringAgentRow | undefined): SteeringAgentRow | null {
+  #wantedRow(row: SteeringAgentRow | undefined): AgentReport | null {
     const { host, session, isLeaving, hasPortOffset } = this.#options;
     // After this time, any address that a previous run of this node left on an interface has expired.
     const isSettled = performance.now() - this.#startedMs >= STEERING_SETTLED_MS;
@@ -64,13 +74,26 @@ export class AgentReporter {
     if (status === null) {
       // Replace the row of a previous run, or addresses would be granted to it and be unreachable until their leases expire.
       const isPreviousRun = row !== undefined && row.session !== session;
-      return isPreviousRun ? { session, sinceMs: 0, ...unknownFacts(row) } : null;
+      return isPreviousRun ? { session, ...unknownFacts(row) } : null;
     }
     const reasons = hasPortOffset && activeSteering(host.state).addresses.length > 0 ? [PORT_OFFSET_REASON] : [];
     const level = clusterLevel(host.state);
     const pods = level >= LEVEL_OF.podReachability ? this.#options.pods() : undefined;
     const hasSlowDisk = level >= LEVEL_OF.steadyAddresses && performance.now() - this.#diskOverdueMs < SLOW_DISK_MS;
-    const facts = agentFacts(status, isLeaving(), reasons, level);
-    return { session, sinceMs: 0, ...facts, ...(pods && { pods }), ...(hasSlowDisk && { hasSlowDisk }) };
+    const { unreachable, lackingCount } = this.#options.handicaps;
+    const addresses = status.addresses.map((item) =>
+      unreachable.includes(item.name) ? { ...item, isUnreachable: true } : item,
+    );
+    return {
+      session,
+      ...agentFacts({ ...status, addresses }, isLeaving(), reasons, level),
+      ...(pods && { pods }),
+      ...(hasSlowDisk && { hasSlowDisk }),
+      ...(lackingCount > 0 && level >= LEVEL_OF.lackingNodes && { lackingCount }),
+    };
   }
+}
+
+function reportOf({ sinceMs: _sinceMs, lacking, ...rest }: SteeringAgentRow): AgentReport {
+  return { ...rest, ...(lacking !== undefined && lacking.count > 0 && { lackingCount: lacking.count }) };
 }

@@ -1,5 +1,5 @@
 /** Reports virtual addresses that no node has, and what keeps this node from steering. */
-import { type AddressPlacement, problemId, type SteeringReport } from '@flotilla/shared';
+import { type AddressPlacement, type AddressStatus, problemId, type SteeringReport } from '@flotilla/shared';
 import { logFailure, type Logger } from '@flotilla/shared/runtime';
 import { type Finding, findingOf, RESTART_GRACE_MS } from '../../node/finding.ts';
 import type { Member } from '../../node/member.ts';
@@ -23,10 +23,39 @@ export function ownFindings(state: ReadonlyState, nodeId: string, report: Steeri
     faults.map((fault) => `steering: ${fault}`),
     { code: 'steering-failing', ...fields },
   );
+  found.push(
+    ...report.addresses.flatMap((status) => conflictFinding(status)),
+    ...lackingFindings(state, nodeId, report),
+  );
   // One session is enough for the node to get traffic.
   const hasSession = neighbors.length === 0 || neighbors.some((item) => item.state === 'established');
   if (hasSession || state.drains.has(nodeId)) return found;
   return [...found, { code: 'bgp-session-down', ...fields, summary: `Node ${nodeId} has no BGP session` }];
+}
+
+function conflictFinding({ address: subject, rival }: AddressStatus): Finding[] {
+  if (rival === undefined) return [];
+  const summary = `Another machine, with the MAC address ${rival.mac}, claims the address ${subject}; remove it there`;
+  return [{ code: 'address-conflict', subject, summary, ...(!rival.isActive && { severity: 'warning' }) }];
+}
+
+/** An allocated address needs only some nodes, and one that another program has is a problem of the address. */
+function lackingFindings(state: ReadonlyState, subject: string, { addresses }: SteeringReport): Finding[] {
+  const lacking = addresses.filter(
+    (item) =>
+      (item.interface === null || item.isUnreachable === true) &&
+      item.fault !== '' &&
+      !item.foreign &&
+      allocatedIp(state, item.name) === undefined,
+  );
+  const texts = lacking.map(({ address, fault }) => `Node ${subject} cannot hold ${address}: ${fault}`);
+  const fields = {
+    code: 'node-incomplete',
+    subject,
+    effect: 'The address cannot fail over to it.',
+    next: 'flotilla steering',
+  } as const;
+  return findingOf(texts, fields).map((finding) => ({ ...finding, warnings: [] }));
 }
 
 export class AddressFindings {

@@ -71,7 +71,12 @@ function agentView(state: ReadonlyState, id: string, row: SteeringAgentRow): Ste
   const reasons = pods === 'unreached' ? [...row.reasons, NO_PODS_REASON] : row.reasons;
   const { alive = false, aliveSinceMs: since = 0 } = state.members.get(id) ?? {};
   const down = { established: false, since, reason: 'the node does not respond' };
-  if (alive) return { id, can, reasons, bgp };
+  const { unreachable = [], lacking } = row;
+  const handicaps = {
+    ...(unreachable.length > 0 && { unreachable }),
+    ...(lacking?.count && { lackingCount: lacking.count }),
+  };
+  if (alive) return { id, can, reasons, bgp, ...handicaps };
   return { id, can, reasons: [down.reason], bgp: bgp.map((item) => ({ ...item, ...down })) };
 }
 

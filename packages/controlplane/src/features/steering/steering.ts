@@ -29,7 +29,7 @@ import {
 import { clusterLevel, commandLevel } from '../../state-machine/index.ts';
 import { activeSteering } from '../configuration/state/index.ts';
 import { kernelListenerErrors, newProblems } from './agent-problems.ts';
-import { AgentReporter } from './agent-reporter.ts';
+import { AgentReporter, type Handicaps } from './agent-reporter.ts';
 import {
   anycastTask,
   isTrusted,
@@ -57,6 +57,7 @@ import { UnservedAddresses } from './unserved-address-tracker.ts';
 
 export class Steering {
   readonly session = randomBytes(INCARNATION_BYTES).toString('hex');
+  readonly handicaps: Handicaps = { unreachable: [], lackingCount: 0 };
   readonly #options: SteeringOptions;
   readonly #stopTimer: () => void;
   readonly #takeover: EarlyTakeover;
@@ -90,6 +91,7 @@ export class Steering {
     this.#reporter = new AgentReporter({
       host: options.host,
       session: this.session,
+      handicaps: this.handicaps,
       status: () => this.#status && this.#unserved.amend(this.#status),
       isLeaving: () => this.#leaving,
       pods: () => this.#pods.reach,

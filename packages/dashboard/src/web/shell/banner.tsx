@@ -3,11 +3,12 @@ import type { Problem } from '@flotilla/shared/problems';
 import { useEffect, useState } from 'preact/hooks';
 import { errorText } from '../api/client.ts';
 import { usePoll } from '../api/poll.ts';
+import { nextPage } from '../cluster/next-step.ts';
 import type { ClusterState } from '../cluster/state.ts';
 import { SEVERITY_TONES, type Summary, summary } from '../cluster/summary.ts';
 import { count, figure } from '../ui/format.ts';
 import { Sign, Time } from '../ui/labels.tsx';
-import { pageName } from './location.ts';
+import { href, pageName } from './location.ts';
 
 const SHOWN_COUNT = 3;
 
@@ -25,7 +26,8 @@ function ProblemItem({ problem, isInTitle }: { problem: Problem; isInTitle: bool
         </p>
       )}
       <p class="problem-facts">
-        {effect} Since <Time ms={Date.parse(since)} />. Next: <code>{next}</code>
+        {effect} Since <Time ms={Date.parse(since)} />. Next:{' '}
+<a href={href(...nextPage(problem))}><code>{next}</code></a>
       </p>
     </li>
   );

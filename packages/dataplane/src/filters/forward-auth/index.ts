@@ -30,12 +30,14 @@ export const forwardAuth: BuiltInFilter<'forward-auth', State> = (config, servic
 
   function refusal(request: FilterRequest, { status, headers, body }: Subresponse): LocalResponse {
     services.count(status >= 500 ? 'server-error' : 'denied');
+    const passed = { status, headers: headers.filter(([name]) => !NOT_FOR_CLIENT.test(name)), body };
+    // Without a reason, the error would count as intended, like a maintenance page.
+    if (status >= 500) return { ...passed, reason: 'auth-unavailable' };
     const location =
       config.redirectToLocation === true ? headers.find(([name]) => /^location$/i.test(name)) : undefined;
     const url = location?.[1] ?? signInUrl?.(request);
     // Scripts and API clients cannot complete a sign-in, so they get the 401.
-    if (status !== 401 || url === undefined || !/text\/html/i.test(request.headers.get('accept') ?? ''))
-      return { status, headers: headers.filter(([name]) => !NOT_FOR_CLIENT.test(name)), body };
+    if (status !== 401 || url === undefined || !/text\/html/i.test(request.headers.get('accept') ?? '')) return passed;
     const cookies = headers.filter(isSetCookie);
     return { status: 302, headers: [['Location', url], ['Cache-Control', 'no-store'], ...cookies] };
   }

@@ -4,7 +4,7 @@
  */
 import { type AccessList, CLIENT_DENIED } from '../../base/access-list.ts';
 import { CLIENT_BLOCKED } from '../../base/blocks.ts';
-import type { OpenRequest } from '../../base/connection.ts';
+import type { OpenRequest, Served } from '../../base/connection.ts';
 import type { DataplaneContext } from '../../base/context.ts';
 import { Roster } from '../../base/roster.ts';
 import type { ListenerStats } from '../../metrics/stats-recorder.ts';
@@ -71,6 +71,17 @@ export class OpenConnections {
   countStalled(afterMs: number, untilMs: number): void {
     const count = (request: OpenRequest): void => request.countStalled(afterMs, untilMs);
     for (const { connection } of this.#connections.all()) connection?.forEachRequest?.(count);
+  }
+
+  forEachServed(visit: (served: Served) => void): void {
+    const check = (open: Partial<Pick<OpenRequest, 'served'>> | null): void => {
+      const served = open?.served?.();
+      if (served) visit(served);
+    };
+    for (const { connection } of this.#connections.all()) {
+      check(connection);
+      connection?.forEachRequest?.(check);
+    }
   }
 
   /** Destroys all connections at the drain deadline. Counts the unfinished ones as errors and returns their number. */

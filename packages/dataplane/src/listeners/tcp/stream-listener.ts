@@ -23,6 +23,9 @@ import { limitAge, type Tracked } from './tracked.ts';
 import { hostAuthority } from '../tls/host-authority.ts';
 import { TlsTermination } from '../tls/tls-termination.ts';
 
+/** A client that rejects a certificate leaves at once. A browser keeps a spare connection for longer. */
+const REJECTED_WITHIN_MS = 1_000;
+
 export class StreamListener implements ListenerHandle {
   readonly name: string;
   readonly stats: ListenerStats;
@@ -222,7 +225,11 @@ export class StreamListener implements ListenerHandle {
   #onClosed(tracked: Tracked): void {
     const { admission } = this.#environment;
     this.connections.remove(tracked);
-    if (this.#wasLeftUnused(tracked)) this.stats.unused++;
+    if (this.#wasLeftUnused(tracked)) {
+      this.stats.unused++;
+      if (this.#environment.context.timers.nowMs - tracked.startedMs < REJECTED_WITHIN_MS)
+        this.#reportHandshake(tracked, tracked.accepted?.tls?.serverName ?? '');
+    }
     tracked.age?.cancel();
     if (tracked.hasSlot) admission.leaveListener(this.name);
     if (tracked.client !== null) admission.leaveClient(this.name, tracked.client);
@@ -235,6 +242,16 @@ export class StreamListener implements ListenerHandle {
     // A drain, an access list or a block closes connections that have nothing wrong with them.
     const { clientIp } = accepted.endpoints;
     return !this.closing() && this.#access.admits(clientIp) && !this.#isBlocked(clientIp);
+  }
+
+  #reportHandshake({ clientIp }: Tracked, serverName: string): void {
+    const describe = () => ({
+      listener: this.name,
+      serverName,
+      client: clientIp ?? '',
+      ...this.#tls.inspect(serverName),
+    });
+    if (!this.closing()) this.#environment.context.reportHandshake?.(describe);
   }
 
   /** Enforces the per-client limit. Returns false if it has closed the connection. */
@@ -256,6 +273,7 @@ export class StreamListener implements ListenerHandle {
   /** Starts the TLS handshake or the protocol handler. */
   #onClientIdentified(tracked: Tracked, endpoints: Endpoints): void {
     const { socket } = tracked;
+    this.#environment.context.arrivals?.note(endpoints.clientIp, endpoints.localIp, endpoints.localPort, true);
     if (!this.#terminatesTls()) this.#start(tracked, { socket, endpoints, tls: null });
     else if (this.#table.passesThrough) this.#passOrTerminate(tracked, endpoints);
     else this.#terminate(tracked, endpoints);
@@ -282,8 +300,10 @@ export class StreamListener implements ListenerHandle {
     const { context } = this.#environment;
     const hostCa = (serverName: string) => context.table().certificates.get(hostAuthority(this.#table, serverName));
     this.#tls.handshake(socket, hostCa, (result) => {
-      if (result.type === 'error') this.#reject(socket, result.reason);
-      else this.#start(tracked, { socket: result.socket, endpoints, tls: result.identity });
+      if (result.type === 'done')
+        return this.#start(tracked, { socket: result.socket, endpoints, tls: result.identity });
+      this.#reportHandshake(tracked, result.serverName);
+      this.#reject(socket, result.reason);
     });
   }
 

@@ -5,7 +5,7 @@
  * The payload is not inspected, except for the ClientHello of a connection that is passed through, which is forwarded unchanged.
  */
 import { type OutcomeName, OUTCOMES } from '@flotilla/shared';
-import type { Accepted, ClientConnection } from '../../base/connection.ts';
+import type { Accepted, ClientConnection, Served } from '../../base/connection.ts';
 import type { Timer } from '../../base/timers.ts';
 import { SocketWriter } from '../../http1/socket-writer.ts';
 import { GAVE_UP_AFTER_MS } from '../../limits.ts';
@@ -70,6 +70,12 @@ export class StreamProxy implements ClientConnection {
 
   /** Does nothing: a stream runs until a peer closes it or the drain deadline passes. */
   close(): void {}
+
+  served(): Served | null {
+    const route = this.#matchedRoute;
+    if (route === null || this.#bytesOut === 0 || this.#reason !== '') return null;
+    return { route, client: this.#accepted.endpoints.clientIp, startedMs: this.#startedMs };
+  }
 
   /** Closes the stream at its maximum age. Both sides get a FIN rather than a reset. */
   expire(): void {

@@ -58,6 +58,11 @@ export class CertificateSet {
     return entry.acceptor;
   }
 
+  /** Returns the preferred one of the certificates for the lowercase name. */
+  certificateFor(serverName: string): Certificate | undefined {
+    return serverName === '' ? undefined : this.#choose(serverName.replace(/\.$/, ''), Date.now())[0];
+  }
+
   /** Frees the cached contexts. */
   clear(): void {
     for (const key of this.#cache.keys()) this.#evict(key);

@@ -5,6 +5,7 @@
  * The parser is pure and takes all bytes received so far. It strictly validates the structures that it traverses and
  * leaves the rest to the backend.
  */
+import { VISIT_PROTOCOL } from '@flotilla/shared';
 import { CLIENT_HELLO_MAX_BYTES, CLIENT_HELLO_RECORDS_MAX_COUNT } from '../limits.ts';
 
 export interface ClientHello {
@@ -13,6 +14,8 @@ export interface ClientHello {
   readonly serverName: string;
   /** Set if the client offers only {@link ACME_PROTOCOL}, as a certificate authority does (RFC 8737 §3). */
   readonly isAcme?: true;
+  /** Set if the client is a node that checks the certificate. */
+  readonly isVisit?: true;
   /** The session ticket of TLS 1.2, or the first pre-shared key identity of TLS 1.3. */
   readonly ticket?: Buffer;
 }
@@ -42,6 +45,7 @@ const USED_EXTENSIONS = new Set([
   EXTENSION_PRE_SHARED_KEY,
 ]);
 const ACME_ALPN = Buffer.from([0, ACME_PROTOCOL.length + 1, ACME_PROTOCOL.length, ...Buffer.from(ACME_PROTOCOL)]);
+const VISIT_ALPN = Buffer.from([VISIT_PROTOCOL.length, ...Buffer.from(VISIT_PROTOCOL)]);
 const NAME_TYPE_HOST = 0;
 const HOST_MAX_BYTES = 255;
 
@@ -62,7 +66,7 @@ export function parseClientHello(bytes: Buffer): ClientHelloResult {
   if (cursor.remaining === 0) return { type: 'hello', serverName: '' };
   if (cursor.uint(2) !== cursor.remaining) return MALFORMED;
   let named: ClientHelloResult | null = null;
-  let isAcme = false;
+  let alpn: Buffer | null = null;
   let ticket: Buffer | null = null;
   while (!cursor.failed && cursor.remaining > 0) {
     const type = cursor.uint(2);
@@ -74,14 +78,19 @@ export function parseClientHello(bytes: Buffer): ClientHelloResult {
     const extension = cursor.take(length);
     if (extension === null) break;
     if (type === EXTENSION_SERVER_NAME) named ??= serverName(extension);
-    else if (type === EXTENSION_ALPN) isAcme = extension.equals(ACME_ALPN);
+    else if (type === EXTENSION_ALPN) alpn = extension;
     else if (type === EXTENSION_SESSION_TICKET && extension.length > 0) ticket ??= extension;
     else if (type === EXTENSION_PRE_SHARED_KEY) ticket = firstIdentity(extension);
   }
   if (named === null && cursor.failed) return MALFORMED;
   if (named !== null && named.type !== 'hello') return named;
   const hello: ClientHello = { type: 'hello', serverName: named?.serverName ?? '', ...(ticket && { ticket }) };
-  return named !== null && isAcme ? { ...hello, isAcme } : hello;
+  return named === null || alpn === null ? hello : withPurpose(hello, alpn);
+}
+
+function withPurpose(hello: ClientHello, alpn: Buffer): ClientHello {
+  if (alpn.equals(ACME_ALPN)) return { ...hello, isAcme: true };
+  return alpn.length > VISIT_ALPN.length && alpn.includes(VISIT_ALPN) ? { ...hello, isVisit: true } : hello;
 }
 
 /** The identities follow the length of their list (RFC 8446 §4.2.11). */

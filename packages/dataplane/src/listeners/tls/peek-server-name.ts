@@ -2,10 +2,16 @@
 import type { Wire } from '../../wire/wire.ts';
 import { type ClientHello, parseClientHello, TOO_LARGE } from './client-hello.ts';
 
-/** Leaves the socket paused. Passes an empty name for an invalid ClientHello, and disconnects if it is too large. */
-export function peekServerName(socket: Wire, done: (hello: ClientHello) => void): void {
+/**
+ * Leaves the socket paused. Passes an empty name for an invalid ClientHello, and disconnects if it is too large.
+ * `onEmpty` is called if the client ends the connection before it has sent anything.
+ */
+export function peekServerName(socket: Wire, done: (hello: ClientHello) => void, onEmpty?: () => void): void {
   let seen: Buffer | null = null;
-  const destroy = (): void => void socket.destroy();
+  const destroy = (): void => {
+    if (seen === null) onEmpty?.();
+    socket.destroy();
+  };
   const read = (chunk: Buffer): void => {
     seen = seen === null ? chunk : Buffer.concat([seen, chunk]);
     const result = parseClientHello(seen);

@@ -7,7 +7,14 @@
  */
 import { createHash } from 'node:crypto';
 import type { TlsSettings } from '@flotilla/native';
-import { type AcmeChallenge, errorText, type ListenerSpec, type ListenerTls } from '@flotilla/shared';
+import {
+  type AcmeChallenge,
+  type CertificateFault,
+  errorText,
+  type FailedHandshake,
+  type ListenerSpec,
+  type ListenerTls,
+} from '@flotilla/shared';
 import type { TlsIdentity } from '../../base/connection.ts';
 import type { Timers } from '../../base/timers.ts';
 import type { Certificate, Certificates } from '../../routing/certificate-store.ts';
@@ -22,7 +29,7 @@ import { answerTlsChallenge } from './tls-challenge.ts';
 import type { SessionTickets } from './tls-tickets.ts';
 
 export type HandshakeOutcome =
-  | { readonly type: 'error'; readonly reason: string }
+  | { readonly type: 'error'; readonly reason: string; readonly serverName: string }
   | { readonly type: 'done'; readonly socket: Wire; readonly identity: TlsIdentity };
 
 /**
@@ -172,26 +179,34 @@ export class TlsTermination {
     return isAcme === true ? this.#challenges.byServerName.get(serverName.replace(/\.$/, '')) : undefined;
   }
 
-  /** `done` is not called if the connection only validates an ACME challenge. */
+  /** Returns the certificate that a client gets for a server name, and what is wrong with it. */
+  inspect(serverName: string): Pick<FailedHandshake, 'certificate' | 'fault'> {
+    const certificate = this.#current?.set.certificateFor(serverName) ?? this.#current?.fallback;
+    if (!certificate) return { certificate: '', fault: 'missing' };
+    return { certificate: certificate.name, fault: faultOf(certificate, serverName.replace(/\.$/, '')) };
+  }
+
+  /** `done` is not called if the connection only checks the port or the certificate, or validates an ACME challenge. */
   handshake(
     socket: Wire,
     hostCa: (serverName: string) => Certificate | undefined,
     done: (outcome: HandshakeOutcome) => void,
   ): void {
-    if (this.#current === null) return done({ type: 'error', reason: 'tls-not-configured' });
+    if (this.#current === null) return done({ type: 'error', reason: 'tls-not-configured', serverName: '' });
     const timeout = this.#timers.after(this.#timeoutMs, () => socket.destroy());
-    let isChallenge = false;
+    let isCheck = false;
+    let serverName = '';
     const failed = (): void => {
       timeout.cancel();
-      if (isChallenge) return;
-      if (this.#current?.fallback) done({ type: 'error', reason: 'tls-handshake' });
-      else done({ type: 'error', reason: 'tls-not-configured' });
+      const reason = this.#current?.fallback ? 'tls-handshake' : 'tls-not-configured';
+      if (!isCheck) done({ type: 'error', reason, serverName });
     };
     socket.on('close', failed);
-    peekServerName(socket, (hello) => {
-      const { serverName, ticket } = hello;
+    const onHello = (hello: ClientHello): void => {
+      const { ticket } = hello;
       const challenge = this.challengeFor(hello);
-      isChallenge = challenge !== undefined;
+      serverName = hello.serverName;
+      isCheck = challenge !== undefined || hello.isVisit === true;
       if (challenge !== undefined) return answerTlsChallenge(socket, challenge, CIPHERS);
       const current = this.#current;
       if (current === null) return void socket.destroy();
@@ -202,15 +217,23 @@ export class TlsTermination {
         const isExpired = (secured.clientCertificate?.validToDate.getTime() ?? Infinity) < Date.now();
         // A client could otherwise delay its handshake until its CA is no longer trusted.
         const isOutdated = current.settings.sessionIdContext !== this.#current?.settings.sessionIdContext;
-        if (isExpired || isOutdated) return void secured.socket.destroy();
+        if (isExpired || isOutdated || isCheck) return void secured.socket.destroy();
         timeout.cancel();
         socket.off('close', failed);
         const verifier = { clientCa: chosen.settings.clientCa, hasHostCa: chosen !== current };
         done({ type: 'done', socket: secured.socket, identity: { ...identityOf(secured, serverName), ...verifier } });
       });
       if (this.#isClosed) this.close();
-    });
+    };
+    peekServerName(socket, onHello, () => (isCheck = true));
   }
+}
+
+function faultOf({ facts }: Certificate, serverName: string): CertificateFault | null {
+  if (facts === null) return null;
+  const names = [serverName, serverName.replace(/^[^.]+\./, '*.')];
+  if (serverName !== '' && !facts.dnsNames.some((name) => names.includes(name))) return 'name';
+  return facts.notBeforeMs <= Date.now() && Date.now() <= facts.notAfterMs ? null : 'date';
 }
 
 function acceptorFor({ set, acceptor }: Current, serverName: string): TlsAcceptor {

@@ -1,5 +1,5 @@
 /** The queues of messages. All webhooks share one table, in which each message lists those that still wait for it. */
-import { compareProblems } from '@flotilla/shared';
+import { PROBLEM_CODES, problemOrder } from '@flotilla/shared';
 import type { WebhookConfig } from '@flotilla/shared/schema';
 import type { Context } from '../../../state/context.ts';
 import type { ReadonlyState, State } from '../../../state/state.ts';
@@ -11,8 +11,18 @@ type Content = Partial<Pick<Message, 'problems' | 'ended' | 'droppedCount'>>;
 
 const NONE: readonly WebhookConfig[] = [];
 
-export function configuredWebhooks(state: ReadonlyState): readonly WebhookConfig[] {
+/** Every version must store the same order, and feature level 9 puts the codes that it does not know first. */
+const RANKED_CODES = PROBLEM_CODES.slice(0, PROBLEM_CODES.indexOf('upgrade-held') + 1);
+const compareStored = problemOrder((code) => RANKED_CODES.indexOf(code));
+
+/** The webhooks and the heartbeats. */
+export function configuredReceivers(state: ReadonlyState): readonly WebhookConfig[] {
   return state.settings.get('settings')?.notify ?? NONE;
+}
+
+/** The receivers that get messages. */
+export function configuredWebhooks(state: ReadonlyState): readonly WebhookConfig[] {
+  return configuredReceivers(state).filter(({ format }) => format !== 'heartbeat');
 }
 
 /** The messages that wait for a webhook, oldest first. */
@@ -25,8 +35,8 @@ export function createMessage(id: string, timeMs: number, content: Content): Mes
   return {
     id,
     timeMs,
-    problems: problems.toSorted(compareProblems).slice(0, LISTED_MAX_COUNT),
-    ended: ended.toSorted(compareProblems).slice(0, LISTED_MAX_COUNT),
+    problems: problems.toSorted(compareStored).slice(0, LISTED_MAX_COUNT),
+    ended: ended.toSorted(compareStored).slice(0, LISTED_MAX_COUNT),
     omittedCount: Math.max(0, problems.length - LISTED_MAX_COUNT),
     omittedEndedCount: Math.max(0, ended.length - LISTED_MAX_COUNT),
     droppedCount,

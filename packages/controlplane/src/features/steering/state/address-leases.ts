@@ -31,6 +31,8 @@ export function applyAgentReport(context: Context, command: AgentReportCommand):
   if (!state.members.has(id)) return refuse(context, 'NOT_FOUND', `there is no member ${id}`);
   const before = state.steerers.get(id);
   const sinceMs = before?.session === session ? before.sinceMs : timeMs;
+  const count = command.lackingCount ?? 0;
+  const lacking = count === (before?.lacking?.count ?? 0) ? before?.lacking : { count, sinceMs: timeMs };
   const row = {
     session,
     sinceMs,
@@ -46,6 +48,7 @@ export function applyAgentReport(context: Context, command: AgentReportCommand):
     ...(bgp && { bgp }),
     ...(pods && { pods }),
     ...(hasSlowDisk && { hasSlowDisk }),
+    ...(lacking && { lacking }),
   });
   recordBgpChanges(context, command, before?.bgp ?? []);
   notifyLease(context.changes, '');

@@ -13,6 +13,7 @@ import { activeSteering, mayHold } from '../../configuration/state/index.ts';
 import { isIsolated, lostPoolCount } from '../../health/state/index.ts';
 import type { LeaseRow } from '../../locks/state/index.ts';
 import { limitToAnnouncers } from './bgp-reachability.ts';
+import { excludeLacking, lackingCount } from './lacking-nodes.ts';
 import { limitToPodNetwork, servedWithPods } from './pod-reachability.ts';
 import { isFinishing, servingPredecessor } from './previous-holder.ts';
 import { hasSteadyAddresses, heldDownMs, isNewcomer } from './standings.ts';
@@ -144,6 +145,17 @@ export function eligibleAddresses(state: ReadonlyState, id: string): ReadonlySet
   return fittest(state).find((node) => node.id === id)?.can ?? new Set();
 }
 
+/** Returns the other ready nodes that are not a last choice for the address. */
+export function standbysOf(state: ReadonlyState, name: string, holder: string): string[] {
+  return readyNodes(state).flatMap(({ id, can }) => (id !== holder && can.has(name) ? id : []));
+}
+
+/** Whether another live node reports that the address cannot be reached on it. */
+export function isAvoidedByOthers({ steerers, members }: ReadonlyState, name: string, nodeId: string): boolean {
+  const avoids = (id: string): boolean => steerers.get(id)?.unreachable?.includes(name) === true;
+  return steerers.sortedKeys().some((id) => id !== nodeId && avoids(id) && members.get(id)?.alive === true);
+}
+
 /** Returns the nodes that are as fit as any other for at least one address. */
 export function fitNodes(state: ReadonlyState): ReadonlySet<string> {
   return new Set(fittest(state).flatMap(({ id, can }) => (can.size > 0 ? [id] : [])));
@@ -192,6 +204,9 @@ function readyNodes(state: ReadonlyState): Candidate[] {
   });
   const suspected = new Set(ready.flatMap(({ id }) => state.steerers.get(id)?.unreachable ?? []));
   for (const vip of singleAddresses(state)) if (suspected.has(vip.name)) excludeUnreachable(state, ready, vip);
+  if (ready.some(({ id }) => lackingCount(state, id) > 0))
+    for (const vip of singleAddresses(state))
+      excludeLacking(state, ready, { name: vip.name, holder: holderOf(state, vip) });
   return ready;
 }
 

@@ -2,8 +2,12 @@
 import type { Envelope } from '../../../state/commands.ts';
 import type { SteeringAgentRow } from './tables.ts';
 
+export interface AgentReport extends Omit<SteeringAgentRow, 'sinceMs' | 'lacking'> {
+  readonly lackingCount?: number;
+}
+
 /** Reports which addresses a node can hold. The node proposes it again after each change. */
-export interface AgentReportCommand extends Envelope, Omit<SteeringAgentRow, 'sinceMs'> {
+export interface AgentReportCommand extends Envelope, AgentReport {
   readonly type: 'steerer.report';
   readonly id: string;
 }

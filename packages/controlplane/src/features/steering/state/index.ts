@@ -13,7 +13,7 @@ import { updateSerial } from './dns.ts';
 import { hasSteadyAddresses, reviewStandings } from './standings.ts';
 import type { SteeringTables } from './tables.ts';
 
-export { addressLease, singleAddresses } from './address-plan.ts';
+export { addressLease, isAvoidedByOthers, singleAddresses, standbysOf } from './address-plan.ts';
 
 export const steeringState: StateFeature<SteeringFeatureCommand, SteeringTables> = {
   tables: () => ({
@@ -36,6 +36,7 @@ export const steeringState: StateFeature<SteeringFeatureCommand, SteeringTables>
         drained: since(5, Type.Optional(Type.Array(id('Address.'), { maxItems: ADDRESSES_MAX_COUNT }))),
         pods: since(LEVEL_OF.podReachability, Type.Optional(oneOf(['reached', 'unreached'], 'Whether pods respond.'))),
         hasSlowDisk: since(LEVEL_OF.steadyAddresses, Type.Optional(Type.Boolean())),
+        lackingCount: since(LEVEL_OF.lackingNodes, Type.Optional(countField)),
         bgp: Type.Optional(
           Type.Array(
             closed({

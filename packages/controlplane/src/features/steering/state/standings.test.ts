@@ -74,8 +74,12 @@ class Nodes {
         const { holder = '', token = 0 } = this.#lease(address) ?? {};
         if (planAddresses(this.log.state).get(name) !== holder && !this.#silent.has(holder)) {
           this.log.run({ type: 'lease.release', name: addressLease(address), token, link: 'aa:bb' });
-          const { sinceMs: _, drained = [], ...report } = this.log.state.steerers.get(holder)!;
-          this.report(holder, { ...report, drained: drained.filter((other) => other !== name) });
+          const { sinceMs: _, drained = [], lacking, ...report } = this.log.state.steerers.get(holder)!;
+          this.report(holder, {
+            ...report,
+            ...(lacking && { lackingCount: lacking.count }),
+            drained: drained.filter((other) => other !== name),
+          });
         }
         const after = this.#lease(address)?.holder;
         if (after !== before[at]) this.moves.push(`${name} ${before[at]}>${after}`);
@@ -256,3 +260,21 @@ it.each(['setUnready', 'setSilent'] as const)(
     expect(nodes.moves).toEqual(['a0 n1>n3', 'a0 n3>n2', 'a0 n2>n3']);
   },
 );
+
+it('gives an address to a node that lacks files only if no other can hold it', () => {
+  const nodes = new Nodes(1, ['n1', 'n2', 'n3']);
+  nodes.report('n2', { lackingCount: 1 });
+  nodes.report('n1', { can: [] });
+  expect(planAddresses(nodes.log.state).get('a0')).toBe('n3');
+  nodes.report('n3', { can: [] });
+  expect(planAddresses(nodes.log.state).get('a0')).toBe('n2');
+});
+
+it('takes an address from a holder that lacks files only once the difference has lasted', () => {
+  const nodes = new Nodes(1, ['n1', 'n2']);
+  nodes.report('n1', { lackingCount: 1 });
+  nodes.wait(30);
+  expect(nodes.moves).toEqual([]);
+  nodes.wait(60);
+  expect(nodes.heldBy('n2')).toEqual(['a0']);
+});

@@ -32,6 +32,8 @@ export interface SteeringAgentRow {
   readonly pods?: PodReach;
   /** Set if the node's disk has just been slow. It might then apply the grant of a lease only after that has expired. */
   readonly hasSlowDisk?: boolean;
+  /** How many configured roots and sockets the node cannot use, and since which log time. Omitted if it never lacked any. */
+  readonly lacking?: { readonly count: number; readonly sinceMs: number };
 }
 
 /** How steadily a node has been able to hold addresses. Unlike its agent's report, this outlasts a failure. */

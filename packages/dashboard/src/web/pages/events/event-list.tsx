@@ -4,16 +4,15 @@ import { useMemo } from 'preact/hooks';
 import { hasRole, useCluster } from '../../cluster/state.ts';
 import { href } from '../../shell/location.ts';
 import { Sign, Time } from '../../ui/labels.tsx';
-import { eventAuthor, eventParts, eventTone } from './event-text.ts';
+import { type EventRow, eventRows } from './rows.ts';
 
-function EventItem({ event, canUndo }: { event: ClusterEvent; canUndo: boolean }) {
-  const [text, details] = eventParts(event);
-  const author = eventAuthor(event);
+function EventItem({ event, canUndo }: { event: EventRow; canUndo: boolean }) {
+  const { text, details, author } = event;
   const back = event.previousRevision ?? 0;
   return (
     <li data-kind={event.kind}>
       <Time ms={event.timeMs} />
-      <Sign tone={eventTone(event)} />
+      <Sign tone={event.tone} />
       <span class="events-text">
         <bdi>{text}</bdi>{' '}
         <small>
@@ -33,17 +32,16 @@ function EventItem({ event, canUndo }: { event: ClusterEvent; canUndo: boolean }
 
 /** Shows events, which must be sorted with the newest first. */
 export function EventList({ events }: { events: readonly ClusterEvent[] }) {
+  return <RowList rows={useMemo(() => eventRows(events), [events])} />;
+}
+
+export function RowList({ rows }: { rows: readonly EventRow[] }) {
   const { status, role } = useCluster();
   // Only the current revision can be undone, because rolling back further would also revert later changes.
   const undoable = hasRole(role, 'admin') ? status.revision : undefined;
-  const items = useMemo(() => {
-    // One log entry can produce several identical events, which are numbered to get unique keys.
-    const seen = new Map<string, number>();
-    return events.map((event) => {
-      const name = `${event.index} ${event.kind} ${event.target} ${event.summary}`;
-      seen.set(name, (seen.get(name) ?? 0) + 1);
-      return <EventItem key={`${name} ${seen.get(name)}`} event={event} canUndo={event.revision === undoable} />;
-    });
-  }, [events, undoable]);
+  const items = useMemo(
+    () => rows.map((row) => <EventItem key={row.key} event={row} canUndo={row.revision === undoable} />),
+    [rows, undoable],
+  );
   return <ol class="events panel">{items.length === 0 ? <li class="quiet">Nothing has happened yet.</li> : items}</ol>;
 }

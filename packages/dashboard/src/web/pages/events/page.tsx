@@ -1,4 +1,4 @@
-/** The Events page: the latest events, with a filter by kind and a search. */
+/** The Events page: the latest events and the problems of the past week, with a filter by kind and a search. */
 import type { ClusterEvent } from '@flotilla/shared/api';
 import { useMemo } from 'preact/hooks';
 import { LOCAL } from '../../api/client.ts';
@@ -6,13 +6,15 @@ import { usePoll } from '../../api/poll.ts';
 import { href, parameter, setParameters } from '../../shell/location.ts';
 import { count, figure } from '../../ui/format.ts';
 import { Empty, LoadState, matcher, PageHeader, SearchField } from '../../ui/page.tsx';
-import { EventList } from './event-list.tsx';
-import { eventAuthor, eventText } from './event-text.ts';
+import { RowList } from './event-list.tsx';
+import { eventRows } from './rows.ts';
 
 /** The most that the API returns. */
 const EVENTS_MAX_COUNT = 1000;
 /** Rendering all events would delay each keystroke in the search field. */
 const EVENTS_SHOWN_COUNT = 100;
+/** Each request makes all nodes read their journal. */
+const JOURNAL_EVERY_MS = 10_000;
 
 interface Group {
   /** The value of the parameter `show` in the URL. */
@@ -22,6 +24,7 @@ interface Group {
 }
 
 const GROUPS: readonly Group[] = [
+  { id: 'problems', title: 'Problems', kinds: [] },
   { id: 'nodes', title: 'Nodes and leaders', kinds: ['node', 'leader', 'quorum', 'drain'] },
   { id: 'backends', title: 'Backends', kinds: ['backend', 'discovery'] },
   { id: 'config', title: 'Configuration', kinds: ['config'] },
@@ -32,13 +35,25 @@ const GROUPS: readonly Group[] = [
 export function EventsPage() {
   const group = GROUPS.find(({ id }) => id === parameter('show'));
   const search = parameter('q');
-  const { data, error } = usePoll('GET /v1/events', {
+  const hasOnlyProblems = group?.id === 'problems';
+  const log = usePoll('GET /v1/events', {
     query: { ...LOCAL, limit: EVENTS_MAX_COUNT, kind: group?.kinds },
+    enabled: !hasOnlyProblems,
   });
+  const journal = usePoll('GET /v1/journal', {
+    query: { limit: EVENTS_MAX_COUNT },
+    everyMs: JOURNAL_EVERY_MS,
+    enabled: group === undefined || hasOnlyProblems,
+  });
+  const { data, error } = hasOnlyProblems ? journal : log;
+  const rows = useMemo(() => {
+    const entries = journal.data?.items.filter(({ kind }) => !hasOnlyProblems || kind === 'problem');
+    return data && eventRows(log.data?.items ?? [], entries);
+  }, [log.data, journal.data, hasOnlyProblems]);
   const events = useMemo(() => {
     const matches = matcher(search);
-    return data?.items.filter((event) => matches(`${eventText(event)} ${event.target} ${eventAuthor(event)}`));
-  }, [data, search]);
+    return rows?.filter(({ text, details, target, author }) => matches(`${text}: ${details} ${target} ${author}`));
+  }, [rows, search]);
   const showsAll = parameter('all') !== '';
   const shown = useMemo(() => (showsAll ? events : events?.slice(0, EVENTS_SHOWN_COUNT)), [events, showsAll]);
   return (
@@ -57,13 +72,13 @@ export function EventsPage() {
         </select>
         <span class="quiet num">{events !== undefined && count(events.length, 'event')}</span>
       </PageHeader>
-      <LoadState data={data} error={error} />
+      <LoadState data={data} error={error ?? journal.error} />
       {events?.length === 0 && (group !== undefined || search !== '') ? (
         <Empty title="No events match the filter">
           <a href={href('events')}>Show all events</a>
         </Empty>
       ) : (
-        shown !== undefined && <EventList events={shown} />
+        shown !== undefined && <RowList rows={shown} />
       )}
       {events !== undefined && events.length > EVENTS_SHOWN_COUNT && (
         <p>

@@ -74,6 +74,7 @@ interface Situation extends Partial<ModelOptions> {
   readonly rates?: Record<string, [number, number?]>;
   readonly down?: string[];
   readonly portErrors?: PortError[];
+  readonly failingSite?: string;
   readonly query?: string;
   readonly deadNode?: string;
 }
@@ -94,8 +95,9 @@ function modelOf(graph: Graph, { rates = {}, down = [], portErrors = [], query =
     backend: (name: string, id: string) => usage(`${name}/${id}`),
   };
   const nodes = ['n1', 'n2'].map((id) => ({ id, alive: id !== options.deadNode }));
+  const problems = [{ code: 'site-failing', severity: 'critical', subject: options.failingSite ?? '' } as const];
   return buildModel(graph, {
-    read: readAll(graph, { traffic, health, portErrors, nodes, hasQuorum: true }),
+    read: readAll(graph, { traffic, health, portErrors, nodes, hasQuorum: true, problems }),
     scopes: [search(graph, query)],
     grouping: 'auto',
     opened: [],
@@ -128,7 +130,8 @@ describe('a small map', () => {
     ['route:web/login', { rates: { api: [100, 5] } }, 'warn', 'api has errors'],
     ['route:web/cart', { rates: { cart: [1000, 1] } }, 'good', ''],
     ['route:web/cart', { rates: { cart: [100, 5] } }, 'warn', ''],
-    ['route:web/cart', { rates: { cart: [0, 5] } }, 'bad', ''],
+    ['route:web/cart', { rates: { cart: [0, 5] } }, 'warn', ''],
+    ['route:web/cart', { failingSite: 'shop.example.com' }, 'bad', 'clients fail'],
     ['listener:web', { portErrors: [{ listener: 'web', node: 'n2', message: '' }] }, 'bad', 'port not open'],
     ['port:web', { portErrors: [{ listener: 'web', node: 'n2', message: '' }] }, 'bad', 'not on n2'],
   ])('reports %s with %j as %s', (id, situation, tone, status) => {

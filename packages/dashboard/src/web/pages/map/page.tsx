@@ -73,9 +73,10 @@ function useModel(graph: Graph, traffic: TrafficIndex, traced: TracedPath | null
   const portErrors = portErrorsOf(status, members);
   const nodes = members.filter(({ witness }) => !witness).map(({ id, alive }) => ({ id, alive }));
   const hasQuorum = status.quorum;
+  const problems = usePoll('GET /v1/problems').data?.items;
   const read = useMemo(
-    () => readAll(graph, { traffic, health, portErrors, nodes, hasQuorum }),
-    [graph, traffic, verdicts, hasQuorum, JSON.stringify([portErrors, nodes])],
+    () => readAll(graph, { traffic, health, portErrors, nodes, hasQuorum, problems: problems ?? [] }),
+    [graph, traffic, verdicts, hasQuorum, problems, JSON.stringify([portErrors, nodes])],
   );
   const [query, group, open, show] = [parameter('q'), parameter('group'), parameter('open'), parameter('show')];
   const only = graph.byId.get(parameter('only'));

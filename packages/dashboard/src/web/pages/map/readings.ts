@@ -1,5 +1,6 @@
 /** The health and traffic of each part of the map. Problems spread upstream, from backends to their listeners. */
 import type { BackendHealth, MemberStatus, NodeStatus, Usage } from '@flotilla/shared/api';
+import type { Problem } from '@flotilla/shared/problems';
 import { backendState } from '../../cluster/health.ts';
 import type { PartUsage, TrafficIndex } from '../../cluster/traffic.tsx';
 import { abbreviated, count, figure } from '../../ui/format.ts';
@@ -35,6 +36,8 @@ export interface Facts {
   /** The members that are meant to carry traffic. */
   readonly nodes: readonly Pick<MemberStatus, 'id' | 'alive'>[];
   readonly hasQuorum: boolean;
+  /** The cluster decides whether a site is failing, so that the map and the banner agree. */
+  readonly problems: readonly Pick<Problem, 'code' | 'subject' | 'severity'>[];
 }
 
 const SEVERITY: Readonly<Record<Tone, number>> = { quiet: 0, good: 0, warn: 1, bad: 2 };
@@ -59,13 +62,14 @@ export function portErrorsOf(
   );
 }
 
-function withUsage(tone: Tone, status: string, usage: PartUsage | undefined): Reading {
+/** `worst` limits what errors alone can do to the tone. */
+function withUsage(tone: Tone, status: string, usage: PartUsage | undefined, worst: Tone = 'bad'): Reading {
   const isFine = SEVERITY[tone] === 0;
   if (isFine && usage !== undefined && usage.queued > 0)
-    return withUsage('warn', `${figure(usage.queued)} queued`, usage);
+    return withUsage('warn', `${figure(usage.queued)} queued`, usage, worst);
   const ratio = errorRatio(usage);
   if (tone === 'bad' || ratio < WARN_ERROR_RATIO) return { tone, status, usage };
-  return { tone: ratio < BAD_ERROR_RATIO ? 'warn' : 'bad', status, usage, hasOnlyErrors: isFine };
+  return { tone: ratio < BAD_ERROR_RATIO ? 'warn' : worst, status, usage, hasOnlyErrors: isFine };
 }
 
 function poolHealth(part: Part, healthOf: (backend: Part) => BackendHealth | undefined): [Tone, string] {
@@ -88,7 +92,8 @@ function routeHealth({ subject, outputs }: Part, read: Readings): [Tone, string]
   const reading = read(worst);
   if (severity(reading) === 0) return ['good', ''];
   const status = reading.hasOnlyErrors === true ? `${worst.title} has errors` : `${worst.title}: ${reading.status}`;
-  return [used.every((pool) => read(pool).tone === 'bad') ? 'bad' : 'warn', status];
+  const isDown = (pool: Part): boolean => read(pool).tone === 'bad' && read(pool).hasOnlyErrors !== true;
+  return [used.every(isDown) ? 'bad' : 'warn', status];
 }
 
 function listenerHealth({ outputs }: Part, read: Readings): [Tone, string] {
@@ -120,6 +125,11 @@ export function readAll(graph: Graph, facts: Facts): Readings {
   const healthById = new Map(health.map((item) => [backendId(item.pool, item.backend), item]));
   const healthOf = ({ id }: Part) => healthById.get(id);
   const closed = Map.groupBy(portErrors, ({ listener }) => listener);
+  const worst = facts.problems.filter((problem) => problem.severity === 'critical');
+  const critical = new Set(worst.map(({ code, subject }) => `${code} ${subject}`));
+  // The subject of these is an IP address with a port or a prefix length.
+  const ofAddresses = worst.filter(({ code }) => code === 'address-unreachable' || code === 'address-conflict');
+  const unreachable = new Set(ofAddresses.map(({ subject }) => subject.replace(/^\[|\]?:\d+$|\/\d+$/g, '')));
   const readings = graph.parts.map(() => UNKNOWN);
   const read: Readings = ({ index }) => readings[index] ?? UNKNOWN;
 
@@ -133,18 +143,24 @@ export function readAll(graph: Graph, facts: Facts): Readings {
       }
       case 'pool':
         return withUsage(...poolHealth(part, healthOf), traffic.pool(title));
-      case 'route':
-        return withUsage(...routeHealth(part, read), traffic.route(subject.listener.name, subject.route.key));
+      case 'route': {
+        const usage = traffic.route(subject.listener.name, subject.route.key);
+        const isFailing = critical.has(`site-failing ${subject.route.host || subject.listener.name}`);
+        return isFailing
+          ? { tone: 'bad', status: 'clients fail', usage }
+          : withUsage(...routeHealth(part, read), usage, 'warn');
+      }
       case 'listener':
         return closed.has(title)
           ? { tone: 'bad', status: 'port not open', usage: traffic.listener(title) }
-          : withUsage(...listenerHealth(part, read), traffic.listener(title));
+          : withUsage(...listenerHealth(part, read), traffic.listener(title), 'warn');
       case 'address': {
         const holders = subject.virtual?.holders;
         // Traffic is counted by listener, so it is unknown for one of several addresses.
         const [first] = part.outputs;
         const usage = first?.inputs.length === 1 && part.outputs.length === 1 ? read(first).usage : undefined;
         if (holders?.length === 0) return { tone: 'bad', status: 'no holder', usage: undefined };
+        if (unreachable.has(title)) return { tone: 'bad', status: 'unreachable', usage };
         return { ...addressHealth(holders, closed.get(first?.title ?? '') ?? [], facts), usage };
       }
     }

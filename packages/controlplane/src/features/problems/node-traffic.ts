@@ -1,0 +1,114 @@
+/**
+ * Tallies the traffic of this node for the sites that have failures, here or on another node. While nothing fails, it
+ * keeps and computes nothing.
+ */
+import {
+  type AccessRecord,
+  type FailedHandshake,
+  isOutcomeName,
+  type OpenClient,
+  OUTCOMES,
+  problemId,
+  ROUTE_COUNT,
+  ROUTE_COUNTS_LENGTH,
+  type RouteCounts,
+} from '@flotilla/shared';
+import type { RouteIndex, SiteRoute } from './route-index.ts';
+import { addFailed, addNames, countClient, emptyTally, type Tally } from './tally.ts';
+
+export const SITES_MAX_COUNT = 1_000;
+
+/** By site. */
+export type Tallies = readonly (readonly [site: string, tally: Tally])[];
+
+export class NodeTraffic {
+  /** The sites that have an account, for which successes count as well. */
+  watched: ReadonlySet<string> = new Set();
+  readonly #nodeId: string;
+  readonly #routes: () => RouteIndex;
+  readonly #tallies = new Map<string, Tally>();
+
+  constructor(nodeId: string, routes: () => RouteIndex) {
+    this.#nodeId = nodeId;
+    this.#routes = routes;
+  }
+
+  addFailure(line: AccessRecord): void {
+    const { outcome = '', retried, client, pool = '', bytesOut = 0 } = line;
+    // Scanners request unknown hosts all the time.
+    if (retried === true || !isOutcomeName(outcome) || outcome === 'no-route') return;
+    const tally = this.#tallyOf(this.#routes().ofFailure(line), true);
+    if (tally === undefined) return;
+    // Many servers end a connection that they have served with a reset.
+    const isHarmless = outcome === 'drain-deadline' || (outcome === 'stream-reset' && bytesOut > 0);
+    if (isHarmless || ['none', 'client'].includes(OUTCOMES[outcome].fault)) return void tally.samples++;
+    addFailed(tally, client, outcome);
+    const ofPool = pool === '' ? [] : [problemId('pool-down', pool), problemId('pool-overloaded', pool)];
+    const isOwnFault = OUTCOMES[outcome].fault === 'proxy';
+    const ofNode = isOwnFault ? (['memory-low', 'node-overloaded', 'node-incomplete'] as const) : [];
+    this.#blame(tally, [...ofPool, ...ofNode.map((code) => problemId(code, this.#nodeId))]);
+  }
+
+  addHandshake({ listener, serverName, client, certificate, fault }: FailedHandshake): void {
+    const found = this.#routes().ofServerName(listener, serverName);
+    // Scanners send no name or any name, which a route for many hosts accepts although no certificate is meant to have it.
+    const isMeant = found?.host === serverName || (fault !== 'name' && (serverName !== '' || fault !== null));
+    const isSite = found !== undefined && (found.host !== null || found.route.action.type !== 'respond');
+    const tally = isMeant && isSite ? this.#tallyOf(found, true) : undefined;
+    if (tally === undefined) return;
+    if (fault === null) countClient(tally.handshakes, client);
+    else addFailed(tally, client, 'certificate-rejected');
+    const codes = fault === 'date' ? (['certificate-expiring', 'certificate-order-failed'] as const) : [];
+    this.#blame(tally, [
+      ...codes.map((code) => problemId(code, certificate)),
+      problemId('certificate-wrong', serverName),
+    ]);
+  }
+
+  addCounts({ keys, counts, served = [] }: RouteCounts): void {
+    for (const [position, key] of keys.entries()) {
+      const read = (name: keyof typeof ROUTE_COUNT): number =>
+        counts[position * ROUTE_COUNTS_LENGTH + ROUTE_COUNT[name]] ?? 0;
+      const failures = read('failures');
+      if (failures === 0 && this.watched.size + this.#tallies.size === 0) continue;
+      const found = this.#routes().ofKey(key);
+      const tally = found?.isPlainRedirect === false ? this.#tallyOf(found, failures > 0) : undefined;
+      if (found === undefined || tally === undefined) continue;
+      // A stream that has reached no backend is not among the requests.
+      const answered = Math.max(0, read('requests') + (found.isStream ? read('incomplete') : 0) - failures);
+      tally.answered += answered;
+      tally.served += found.isStream ? Math.min(answered, read('requests')) : (served[position] ?? 0);
+      tally.failures += failures;
+      tally.doubtful += found.pools.length === 0 ? failures : read('filtered');
+    }
+  }
+
+  addOpen(clients: readonly OpenClient[]): void {
+    for (const { key, client, isNew } of clients) {
+      const tally = this.#tallyOf(this.#routes().ofKey(key), false);
+      if (tally === undefined) continue;
+      addNames(tally.openClients, client);
+      if (!isNew) continue;
+      tally.answered++;
+      tally.served++;
+    }
+  }
+
+  /** Returns the tallies since the previous call. */
+  take(): Tallies {
+    const tallies = [...this.#tallies];
+    this.#tallies.clear();
+    return tallies;
+  }
+
+  #blame(tally: Tally, causeIds: readonly string[]): void {
+    addNames(tally.nodes, this.#nodeId);
+    addNames(tally.causeIds, ...causeIds);
+  }
+
+  #tallyOf(found: SiteRoute | undefined, hasFailed: boolean): Tally | undefined {
+    if (found === undefined) return undefined;
+    const isWanted = this.watched.has(found.site) || (hasFailed && this.#tallies.size < SITES_MAX_COUNT);
+    return isWanted ? this.#tallies.getOrInsertComputed(found.site, emptyTally) : this.#tallies.get(found.site);
+  }
+}

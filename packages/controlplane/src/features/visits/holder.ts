@@ -1,0 +1,98 @@
+/**
+ * Judges the visits to the addresses that this node holds. A path is unreachable once all visitors have failed for a
+ * while and no real client has arrived there, and stays so until a visitor or a client gets through. Pure: the time is a
+ * parameter.
+ */
+import { type Arrival, formatHostPort } from '@flotilla/shared';
+import type { Path } from './targets.ts';
+import type { Verdict } from './visitor.ts';
+
+/** Several visits fail in this time. It is longer than the move of an address, and than the restart of a proxy thread. */
+export const UNREACHABLE_AFTER_MS = 8_000;
+
+interface Watch {
+  path: Path;
+  /** By visitor. */
+  readonly verdicts: Map<string, Verdict>;
+  /** Since when all visitors have failed and no client has arrived, or null. */
+  silentSinceMs: number | null;
+  isUnreachable: boolean;
+}
+
+export interface HolderOptions {
+  /** Tells all visitors to check the path now, or that real clients reach it. */
+  readonly tell: (type: 'visit' | 'forget', key: string) => void;
+  readonly onReached: (path: Path) => void;
+  readonly isRecorded: (key: string) => boolean;
+}
+
+export class Holder {
+  readonly #options: HolderOptions;
+  #watches = new Map<string, Watch>();
+
+  constructor(options: HolderOptions) {
+    this.#options = options;
+  }
+
+  /** The addresses at which the arrivals of real clients matter. */
+  get doubtedIps(): string[] {
+    const doubted = this.#watches.values().filter((watch) => watch.isUnreachable || hasVerdict(watch, 'failed'));
+    return [...new Set(doubted.map(({ path }) => path.ip))];
+  }
+
+  get unreachable(): Path[] {
+    return [...this.#watches.values()].flatMap(({ path, isUnreachable }) => (isUnreachable ? path : []));
+  }
+
+  /** A problem that was recorded before this node got the address lasts until a success is seen. */
+  setPaths(paths: readonly Path[]): void {
+    const newWatch = (path: Path): Watch => ({
+      path,
+      verdicts: new Map(),
+      silentSinceMs: null,
+      isUnreachable: this.#options.isRecorded(path.key),
+    });
+    this.#watches = new Map(
+      paths.map((path) => [path.key, { ...(this.#watches.get(path.key) ?? newWatch(path)), path }]),
+    );
+  }
+
+  noteVerdict(visitor: string, key: string, verdict: Verdict): void {
+    const watch = this.#watches.get(key);
+    if (watch === undefined) return;
+    if (verdict === 'failed' && !hasVerdict(watch, 'failed')) this.#options.tell('visit', key);
+    watch.verdicts.set(visitor, verdict);
+    if (verdict === 'reached') this.#reached(watch);
+  }
+
+  removeVisitor(visitor: string): void {
+    for (const { verdicts } of this.#watches.values()) verdicts.delete(visitor);
+  }
+
+  noteArrival({ ip, port, isNewConnection }: Arrival): void {
+    const watch = this.#watches.get(formatHostPort({ host: ip, port }));
+    if (watch === undefined) return;
+    watch.silentSinceMs = null;
+    // A firewall that drops all new connections still lets the existing ones work.
+    if (!isNewConnection) return;
+    this.#reached(watch);
+    this.#options.tell('forget', watch.path.key);
+  }
+
+  /** Must be called about twice a second. */
+  judge(nowMs: number): void {
+    for (const watch of this.#watches.values()) {
+      const haveAllFailed = hasVerdict(watch, 'failed') && !hasVerdict(watch, 'reached');
+      watch.silentSinceMs = haveAllFailed ? (watch.silentSinceMs ?? nowMs) : null;
+      watch.isUnreachable ||= nowMs - (watch.silentSinceMs ?? nowMs) >= UNREACHABLE_AFTER_MS;
+    }
+  }
+
+  #reached(watch: Watch): void {
+    watch.isUnreachable = false;
+    this.#options.onReached(watch.path);
+  }
+}
+
+const hasVerdict = ({ verdicts }: Watch, verdict: Verdict): boolean =>
+  verdicts.values().some((item) => item === verdict);

@@ -1,0 +1,173 @@
+/** Tests the rules for visits with a visitor, a holder and a simulated network, and the visits themselves with sockets. */
+import { once } from 'node:events';
+import { type AddressInfo, createServer, type Socket } from 'node:net';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { TestAuthority } from '@flotilla/raft/testing';
+import type { RoutingSnapshot } from '@flotilla/shared';
+import { freePorts } from '@flotilla/shared/testing';
+import { expect, it, onTestFinished } from 'vitest';
+import { Avoidance } from './avoidance.ts';
+import { Holder } from './holder.ts';
+import { HostVisits } from './host-visits.ts';
+import { type Path, Targets } from './targets.ts';
+import { visitPort, type VisitResult } from './visit.ts';
+import { Visitor } from './visitor.ts';
+
+const PATH: Path = {
+  key: '10.0.0.100:80',
+  name: 'web',
+  ip: '10.0.0.100',
+  port: 80,
+  listener: 'web',
+  isOnAllAddresses: true,
+};
+
+/** The holder n1, and the visitors n2 and n3. */
+class Network {
+  results: Record<string, VisitResult> = { n2: 'reached', n3: 'reached' };
+  visitsCount = 0;
+  nowMs = 0;
+  readonly holder: Holder;
+  readonly #visitors: Visitor[];
+
+  constructor(paths = [PATH], isRecorded = false) {
+    this.holder = new Holder({
+      tell: (type, key) =>
+        this.#visitors.forEach((visitor) => (type === 'visit' ? visitor.visitSoon(key) : visitor.forget(key))),
+      onReached: () => undefined,
+      isRecorded: () => isRecorded,
+    });
+    this.#visitors = ['n2', 'n3'].map((id) => {
+      const visit = () => Promise.resolve((this.visitsCount++, this.results[id] ?? 'silent'));
+      const onVerdict = this.#reporterOf(id);
+      return new Visitor({ visit, onVerdict, isRecorded: () => isRecorded, nowMs: () => this.nowMs });
+    });
+    this.holder.setPaths(paths);
+    for (const visitor of this.#visitors) visitor.setPaths(paths.map((path) => ({ ...path, holder: 'n1' })));
+  }
+
+  #reporterOf(id: string): ConstructorParameters<typeof Visitor>[0]['onVerdict'] {
+    return ({ key }, verdict) => this.holder.noteVerdict(id, key, verdict);
+  }
+
+  /** Returns whether the path is unreachable afterwards. */
+  async wait(seconds: number, arrival?: { isNewConnection: boolean }): Promise<boolean> {
+    for (let round = 0; round < 2 * seconds; round++) {
+      this.nowMs += 500;
+      for (const visitor of this.#visitors) visitor.run(() => true);
+      await nextTurn();
+      if (arrival && this.holder.doubtedIps.length > 0) this.holder.noteArrival({ ...PATH, ...arrival });
+      this.holder.judge(this.nowMs);
+    }
+    return this.holder.unreachable.length > 0;
+  }
+}
+
+async function closedAfterWorking(results: Network['results'] = {}): Promise<Network> {
+  const network = new Network();
+  expect(await network.wait(30)).toBe(false);
+  network.results = results;
+  return network;
+}
+
+it('reports a path once all visitors fail, until one of them gets through', async () => {
+  const network = await closedAfterWorking();
+  expect([await network.wait(5), await network.wait(15), await network.wait(600)]).toEqual([false, true, true]);
+  network.results = { n3: 'reached' };
+  expect(await network.wait(3)).toBe(false);
+});
+
+it.each<[string, Network['results']]>([
+  ['one visitor still gets through', { n3: 'reached' }],
+  ['the listener denies the nodes', { n2: 'denied', n3: 'denied' }],
+])('reports nothing if %s', async (_, results) => {
+  expect(await (await closedAfterWorking(results)).wait(120)).toBe(false);
+});
+
+it('reports nothing on a path that has never worked, and rarely tries it', async () => {
+  const network = new Network();
+  network.results = {};
+  expect(await network.wait(900)).toBe(false);
+  expect(network.visitsCount).toBeLessThan(25);
+});
+
+it('stays quiet after a firewall has begun to admit only a CDN, also when its clients pause', async () => {
+  const network = await closedAfterWorking();
+  expect([await network.wait(30, { isNewConnection: true }), await network.wait(600)]).toEqual([false, false]);
+});
+
+it('waits while existing connections are served, and reports the path once they have ended', async () => {
+  const network = await closedAfterWorking();
+  expect([await network.wait(60, { isNewConnection: false }), await network.wait(10)]).toEqual([false, true]);
+});
+
+it('continues a recorded problem after restarts, until a visit succeeds', async () => {
+  const network = new Network([PATH], true);
+  network.results = {};
+  expect([await network.wait(1), await network.wait(60)]).toEqual([true, true]);
+  network.results = { n2: 'reached' };
+  expect(await network.wait(3)).toBe(false);
+});
+
+it('makes one visit per second and node, however many addresses there are', async () => {
+  const network = new Network(Array.from({ length: 200 }, (_, at) => ({ ...PATH, key: `10.0.1.${at}:80` })));
+  await network.wait(100);
+  network.visitsCount = 0;
+  await network.wait(400);
+  expect(network.visitsCount).toBe(2 * 400);
+});
+
+it.each([
+  [[false, false, true], 0],
+  [[true, true, true], 1],
+])('avoids an address until its port has been seen closed and then open (%j)', (checks, expectedCount) => {
+  const avoidance = new Avoidance();
+  avoidance.add(PATH);
+  for (const isOpen of checks) avoidance.noteCheck(PATH, isOpen);
+  expect(avoidance.paths).toHaveLength(expectedCount);
+});
+
+it('visits only the hosts that have lost their certificate, at the same rate among 20,000', async () => {
+  const host = 'shop.test';
+  const { cert } = await (await TestAuthority.create()).issue(host);
+  const routes = [...Array.from({ length: 20_000 }, (_, at) => `h${at}.test`), host].map((name) => ({
+    match: { host: name },
+  }));
+  const targets = new Targets();
+  const configure = (certPem: string) => {
+    const listeners = [{ name: 'web', protocol: 'https', tls: { certificates: ['one'] }, routes }];
+    targets.update({ listeners, certificates: [{ name: 'one', certPem }] } as unknown as RoutingSnapshot);
+  };
+  const visited: string[] = [];
+  let nowMs = 0;
+  const visit = (_ip: string, _port: number, name: string) => Promise.resolve((visited.push(name), 'is wrong'));
+  const visits = new HostVisits({ targets, visit, recorded: () => undefined, nowMs: () => nowMs });
+  const wait = (seconds: number): string[] => {
+    for (const endMs = nowMs + seconds * 1_000; nowMs < endMs; nowMs += 500) visits.run([PATH], () => true);
+    return visited.splice(0);
+  };
+  configure(String(cert));
+  expect(wait(250)).toEqual(['h0.test', 'h1.test']);
+  configure('');
+  expect(wait(6)).toEqual([host, host]);
+  await nextTurn();
+  expect(visits.findings().map(({ subject }) => subject)).toEqual([host]);
+});
+
+it.each<[VisitResult, (socket: Socket) => unknown]>([
+  ['reached', (socket) => socket.resume().end()],
+  ['denied', (socket) => socket.resetAndDestroy()],
+  ['silent', () => undefined],
+])('tells how a server has treated a visit: %s', async (expected, accept) => {
+  const server = createServer({ allowHalfOpen: true }, (socket) => {
+    onTestFinished(() => void socket.destroy());
+    accept(socket.on('error', () => undefined));
+  });
+  onTestFinished(() => void server.close());
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  expect(await visitPort('127.0.0.1', (server.address() as AddressInfo).port)).toBe(expected);
+});
+
+it('tells a closed port from a silent one', async () => {
+  expect(await visitPort('127.0.0.1', (await freePorts(1))[0]!)).toBe('refused');
+});

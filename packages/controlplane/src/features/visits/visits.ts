@@ -1,0 +1,212 @@
+/** Connects this node's visitor and holder to those of the other nodes, and gives an unreachable address away. */
+import { LEVEL_OF, parseHostPort, type ProblemCode, problemId } from '@flotilla/shared';
+import { virtualIp } from '@flotilla/shared/schema';
+import type { NodeServices } from '../../node/feature.ts';
+import type { Finding } from '../../node/finding.ts';
+import type { Member } from '../../node/member.ts';
+import type { PeerChannel } from '../../rpc/peer-links.ts';
+import { clusterLevel } from '../../state-machine/index.ts';
+import { addressLease, isAvoidedByOthers, singleAddresses, standbysOf } from '../steering/state/index.ts';
+import { Avoidance } from './avoidance.ts';
+import { Holder } from './holder.ts';
+import { HostVisits } from './host-visits.ts';
+import { type Path, Targets } from './targets.ts';
+import { visitHost, visitPort } from './visit.ts';
+import { type HeldPath, type Verdict, Visitor } from './visitor.ts';
+
+/** In a larger cluster, only the first nodes visit, so that the number of links grows in proportion. */
+const VISITORS_COUNT = 4;
+const STANDBYS_MAX_COUNT = 8;
+const MOVES_MAX_COUNT = 32;
+const MOVE_RETRY_MS = 10_000;
+/** A standby that is unreachable too has reported that within this time, so that the address does not go there. */
+const AVOID_DELAY_MS = 1_500;
+
+type Message =
+  | { readonly type: 'verdict'; readonly key: string; readonly verdict: Verdict }
+  | { readonly type: 'visit' | 'forget' | 'repeat'; readonly key: string }
+  | { readonly type: 'avoid' | 'check'; readonly path: Path }
+  | { readonly type: 'checked'; readonly path: Path; readonly isOpen: boolean };
+
+export class Visits {
+  readonly targets = new Targets();
+  readonly holder: Holder;
+  readonly #member: Member;
+  readonly #publisher: NodeServices['publisher'];
+  readonly #channel: PeerChannel<Message>;
+  readonly #linked = new Set<string>();
+  readonly #visitor: Visitor;
+  readonly #hosts: HostVisits;
+  readonly #avoidance = new Avoidance();
+  #paths: readonly HeldPath[] = [];
+  #pathsKey = '';
+  #watchedIps = '';
+  #isVisiting = false;
+  #moveDueMs = 0;
+
+  constructor({ peerLinks, publisher }: NodeServices, member: Member) {
+    this.#member = member;
+    this.#publisher = publisher;
+    const nowMs = (): number => performance.now();
+    const recorded = (code: ProblemCode, subject: string) => member.host.state.problems.get(problemId(code, subject));
+    const isRecorded = (key: string): boolean => recorded('address-unreachable', key) !== undefined;
+    this.#visitor = new Visitor({
+      visit: visitPort,
+      onVerdict: ({ holder, key }, verdict) => this.#channel.send(holder, { type: 'verdict', key, verdict }),
+      isRecorded,
+      nowMs,
+    });
+    this.holder = new Holder({
+      tell: (type, key) => this.#broadcast({ type, key }),
+      onReached: ({ key }) => this.#avoidance.remove((path) => path.key === key),
+      isRecorded,
+    });
+    this.#hosts = new HostVisits({
+      targets: this.targets,
+      visit: visitHost,
+      recorded: (host) => recorded('certificate-wrong', host)?.summary.replace(/ \(seen on .*/, ''),
+      nowMs,
+    });
+    this.#channel = peerLinks.channel<Message>('visits', {
+      onOpen: (peer) => {
+        this.#linked.add(peer);
+        this.#visitor.repeatFor(peer);
+      },
+      onMessage: (peer, message) => this.#receive(peer, message),
+      onClose: (peer) => {
+        this.#linked.delete(peer);
+        this.holder.removeVisitor(peer);
+      },
+    });
+  }
+
+  onRound(): void {
+    const { state, nodeId } = this.#member.host;
+    if (!this.#member.opened || (this.#pathsKey === '' && singleAddresses(state).length === 0)) return;
+    this.#connect();
+    this.#readPaths();
+    if (this.#isVisiting) {
+      this.#visitor.run((holder) => this.#linked.has(holder));
+      this.#hosts.run(this.#paths, ({ key }) => this.#visitor.isReached(key) || this.#holds(key));
+    }
+    this.holder.judge(performance.now());
+    this.#watchArrivals();
+    const { unreachable } = this.holder;
+    if (unreachable.length > 0 && performance.now() >= this.#moveDueMs) {
+      this.#moveDueMs = performance.now() + MOVE_RETRY_MS;
+      // An address moves only once. If the next holder is unreachable too, the cause is probably not on the nodes.
+      const movable = unreachable.filter(({ name }) => !isAvoidedByOthers(state, name, nodeId));
+      for (const path of movable.slice(0, MOVES_MAX_COUNT)) void this.#giveAway(path);
+    }
+    // A drain is how an operator says that the node has been repaired.
+    this.#avoidance.remove(({ key }) => state.drains.has(nodeId) || !this.#paths.some((path) => path.key === key));
+    const [peer] = this.#linked;
+    if (peer !== undefined)
+      for (const path of this.#avoidance.takeDue(performance.now())) this.#channel.send(peer, { type: 'check', path });
+    this.#member.service('steering').handicaps.unreachable = this.#avoidance.paths.map(({ name }) => name);
+  }
+
+  findings(): Finding[] {
+    const { nodeId } = this.#member.host;
+    const unreachable = this.holder.unreachable.map(({ key }): Finding => {
+      const summary = `Clients cannot connect to ${key}: no other node gets through to ${nodeId}, which holds the address`;
+      const effect = `Check the firewall and the network of ${nodeId}.`;
+      return { code: 'address-unreachable', subject: key, summary, effect, seenOn: [] };
+    });
+    const avoided = this.#avoidance.paths.map(({ key }) => key).join(', ');
+    const summary = `Other nodes could not connect to ${avoided} on ${nodeId}. Check its firewall; if this stays after the repair, drain and undrain the node`;
+    const ofNode: Finding[] = avoided === '' ? [] : [{ code: 'node-unreachable', subject: nodeId, summary }];
+    return [...unreachable, ...ofNode, ...this.#hosts.findings()];
+  }
+
+  close(): void {
+    this.#channel.close();
+  }
+
+  #holds(key: string): boolean {
+    return this.#paths.some((path) => path.key === key && path.holder === this.#member.host.nodeId);
+  }
+
+  #connect(): void {
+    const { state, nodeId } = this.#member.host;
+    const members = state.members.sortedKeys();
+    const visitors = members.filter((id) => state.members.get(id)?.alive === true).slice(0, VISITORS_COUNT);
+    const isUsed = singleAddresses(state).length > 0 && clusterLevel(state) >= LEVEL_OF.siteAccounts;
+    this.#isVisiting = visitors.includes(nodeId);
+    this.#channel.connect(isUsed ? (this.#isVisiting ? members : visitors) : []);
+  }
+
+  /** An address without a holder has the holder '', and is not visited. */
+  #readPaths(): void {
+    const { state, nodeId } = this.#member.host;
+    const addresses = singleAddresses(state).map((item) => {
+      const holder = state.leases.get(addressLease(item.address))?.holder ?? '';
+      return { item, holder: state.steerers.get(holder)?.can.includes(item.name) === true ? holder : '' };
+    });
+    const key = addresses
+      .map(({ item, holder }) => `${item.name} ${item.address} ${holder} ${this.targets.version}`)
+      .join();
+    if (key === this.#pathsKey) return;
+    this.#pathsKey = key;
+    this.#paths = addresses.flatMap(({ item, holder }) =>
+      this.targets.pathsOf(item.name, virtualIp(item)).map((path) => ({ ...path, holder })),
+    );
+    this.#visitor.setPaths(this.#paths);
+    const own = this.#paths.filter(({ holder }) => holder === nodeId);
+    this.holder.setPaths(own);
+    // A visitor may have learned of the new holder or port before this node, and sent its verdict too early.
+    if (own.length > 0) this.#broadcast({ type: 'repeat', key: '' });
+  }
+
+  #watchArrivals(): void {
+    const ips = this.holder.doubtedIps;
+    if (ips.join() === this.#watchedIps) return;
+    this.#watchedIps = ips.join();
+    this.#publisher.retain({ type: 'watch-arrivals', ips });
+  }
+
+  async #giveAway(path: Path): Promise<void> {
+    const { host } = this.#member;
+    const standbys = standbysOf(host.state, path.name, host.nodeId).slice(0, STANDBYS_MAX_COUNT);
+    const areOpen = await Promise.all(standbys.map((id) => this.#isOpenAt(id, path)));
+    if (!areOpen.includes(true)) return;
+    const closed = standbys.filter((_, at) => areOpen[at] !== true);
+    for (const id of closed) this.#channel.send(id, { type: 'avoid', path });
+    const avoid = (): void => {
+      if (this.holder.unreachable.some(({ key }) => key === path.key)) this.#avoidance.add(path);
+    };
+    setTimeout(avoid, closed.length > 0 ? AVOID_DELAY_MS : 0).unref();
+  }
+
+  /** Visits the port at a node's own address. If the listener is not there, a refusal shows that no firewall drops it. */
+  async #isOpenAt(id: string, { port, isOnAllAddresses }: Path): Promise<boolean> {
+    const address = parseHostPort(this.#member.host.state.members.get(id)?.api ?? '');
+    const result = address === null ? 'silent' : await visitPort(address.host, port);
+    return result === 'refused' ? !isOnAllAddresses : result !== 'silent';
+  }
+
+  #broadcast(message: Message): void {
+    for (const peer of this.#linked) this.#channel.send(peer, message);
+  }
+
+  #receive(peer: string, message: Message): void {
+    switch (message.type) {
+      case 'verdict':
+        return this.holder.noteVerdict(peer, message.key, message.verdict);
+      case 'visit':
+        return this.#visitor.visitSoon(message.key);
+      case 'forget':
+        return this.#visitor.forget(message.key);
+      case 'repeat':
+        return this.#visitor.repeatFor(peer);
+      case 'avoid':
+        return this.#avoidance.add(message.path);
+      case 'check': {
+        const reply = (isOpen: boolean) => this.#channel.send(peer, { type: 'checked', path: message.path, isOpen });
+        return void this.#isOpenAt(peer, message.path).then(reply);
+      }
+      case 'checked':
+        return this.#avoidance.noteCheck(message.path, message.isOpen);
+    }
+  }
+}
