@@ -71,7 +71,7 @@ it('reports a host that fails on one node although its checks pass, until it rec
   await whenHealthy(cluster);
 }, 180_000);
 
-it('shows drains and a rolling restart as planned, and a pool without backends as critical', async () => {
+it('shows drains and a rolling restart as planned, and a pool without backends or visitors as a warning', async () => {
   const cluster = await freshCluster();
   const n1 = cluster.node('n1');
   await whenHealthy(cluster);
@@ -83,7 +83,7 @@ it('shows drains and a rolling restart as planned, and a pool without backends a
   for (const id of ['b1', 'b2'])
     await cluster.request('PATCH', `/v1/pools/api/backends/${id}`, { state: 'maintenance' });
   const drains = ['planned backend-drained:api/b1', 'planned backend-drained:api/b2'];
-  const [down] = await whenListed(n1, ['critical pool-down:api', ...drains]);
+  const [down] = await whenListed(n1, ['warning pool-down:api', ...drains]);
   expect((await typeNext(n1, down!)).code).toBe(0);
   await whenListed(n1, drains.slice(1));
 

@@ -73,7 +73,8 @@ export function addFailed(tally: Tally, client: string, reason: Reason, count = 
   tally.samples += count;
   tally.reasons[reason] = (tally.reasons[reason] ?? 0) + count;
   countClient(tally.clients, client, count);
-  if (reason === 'no-backend') addNames(tally.strandedClients, client);
+  // With `failOpen`, a pool whose backends are all down still tries them.
+  if (reason === 'no-backend' || reason === 'upstream-connect-failure') addNames(tally.strandedClients, client);
 }
 
 export function addTally(sum: Tally, other: Tally): void {

@@ -8,7 +8,7 @@ import type { Path } from './targets.ts';
 import type { Verdict } from './visitor.ts';
 
 /** Several visits fail in this time. It is longer than the move of an address, and than the restart of a proxy thread. */
-export const UNREACHABLE_AFTER_MS = 8_000;
+const UNREACHABLE_AFTER_MS = 8_000;
 
 interface Watch {
   path: Path;

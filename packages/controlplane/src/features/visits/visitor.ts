@@ -88,6 +88,10 @@ export class Visitor {
     track.dueMs = Infinity;
     const result = await this.#options.visit(track.path.ip, track.path.port);
     if (this.#tracks.get(track.path.key) !== track) return;
+    if (result === 'local') {
+      track.dueMs = this.#options.nowMs() + EVERY_MS;
+      return this.#setVerdict(track, 'unknown');
+    }
     if (result === 'reached' || result === 'denied') track.hasWorked = result === 'reached';
     track.failuresCount = result === 'reached' ? 0 : track.failuresCount + 1;
     this.#setVerdict(track, result === 'reached' ? 'reached' : track.hasWorked ? 'failed' : 'unknown');

@@ -79,6 +79,7 @@ it('reports a path once all visitors fail, until one of them gets through', asyn
 
 it.each<[string, Network['results']]>([
   ['one visitor still gets through', { n3: 'reached' }],
+  ['the visitors only reach themselves', { n2: 'local', n3: 'local' }],
   ['the listener denies the nodes', { n2: 'denied', n3: 'denied' }],
 ])('reports nothing if %s', async (_, results) => {
   expect(await (await closedAfterWorking(results)).wait(120)).toBe(false);
@@ -154,7 +155,7 @@ it('visits only the hosts that have lost their certificate, at the same rate amo
   expect(visits.findings().map(({ subject }) => subject)).toEqual([host]);
 });
 
-it.each<[VisitResult, (socket: Socket) => unknown]>([
+it.runIf(process.platform === 'linux').each<[VisitResult, (socket: Socket) => unknown]>([
   ['reached', (socket) => socket.resume().end()],
   ['denied', (socket) => socket.resetAndDestroy()],
   ['silent', () => undefined],
@@ -164,8 +165,9 @@ it.each<[VisitResult, (socket: Socket) => unknown]>([
     accept(socket.on('error', () => undefined));
   });
   onTestFinished(() => void server.close());
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  expect(await visitPort('127.0.0.1', (server.address() as AddressInfo).port)).toBe(expected);
+  // Linux connects to this address from 127.0.0.1, as if it were another machine.
+  await once(server.listen(0, '127.0.0.2'), 'listening');
+  expect(await visitPort('127.0.0.2', (server.address() as AddressInfo).port)).toBe(expected);
 });
 
 it('tells a closed port from a silent one', async () => {

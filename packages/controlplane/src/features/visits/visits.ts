@@ -95,7 +95,11 @@ export class Visits {
     if (unreachable.length > 0 && performance.now() >= this.#moveDueMs) {
       this.#moveDueMs = performance.now() + MOVE_RETRY_MS;
       // An address moves only once. If the next holder is unreachable too, the cause is probably not on the nodes.
-      const movable = unreachable.filter(({ name }) => !isAvoidedByOthers(state, name, nodeId));
+      // Nor does a move help against another machine that claims the address.
+      const claimed = this.#member.service('steering').status?.addresses.filter(({ rival }) => rival !== undefined);
+      const movable = unreachable.filter(
+        ({ name }) => !isAvoidedByOthers(state, name, nodeId) && claimed?.some((item) => item.name === name) !== true,
+      );
       for (const path of movable.slice(0, MOVES_MAX_COUNT)) void this.#giveAway(path);
     }
     // A drain is how an operator says that the node has been repaired.

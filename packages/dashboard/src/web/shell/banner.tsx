@@ -27,7 +27,9 @@ function ProblemItem({ problem, isInTitle }: { problem: Problem; isInTitle: bool
       )}
       <p class="problem-facts">
         {effect} Since <Time ms={Date.parse(since)} />. Next:{' '}
-<a href={href(...nextPage(problem))}><code>{next}</code></a>
+        <a href={href(...nextPage(problem))}>
+          <code>{next}</code>
+        </a>
       </p>
     </li>
   );

@@ -14,8 +14,8 @@ export interface EventRow {
   readonly target: string;
   readonly author: string;
   /** These two are set for a change of the configuration. */
-  readonly revision?: number | undefined;
-  readonly previousRevision?: number | undefined;
+  readonly revision?: number | null | undefined;
+  readonly previousRevision?: number | null | undefined;
 }
 
 const TONES: Readonly<Record<JournalEntry['severity'], Tone>> = {

@@ -212,7 +212,11 @@ describe('a small map', () => {
   });
 
   it('gives a group the sums and the worst health of its routes', () => {
-    const model = modelOf(small, { grouping: 'domain', rates: { cart: [4, 4], v2: [6], docs: [50] } });
+    const model = modelOf(small, {
+      grouping: 'domain',
+      failingSite: 'shop.example.com',
+      rates: { cart: [4, 4], v2: [6], docs: [50] },
+    });
     const { reading } = boxOf(model, 'listener:web>example.com');
     expect(reading).toMatchObject({ tone: 'bad', status: '1 failing', usage: { requests: 10, errors: 4 } });
   });
