@@ -46,6 +46,9 @@ const SITUATIONS = {
 
 /** The listeners share the one port that each node has, on different addresses. */
 const [TLS_IP, DB_IP] = ['127.0.0.2', '127.0.0.3'];
+const RESTART_MS = 20_000;
+/** A false alarm for a single client would take this much longer than the incidents, and the next heartbeat would be due. */
+const QUIET_MS = 30_000;
 const BOT = '127.0.1.66';
 const TLS_HOSTS = ['expired', 'wrong', 'untrusted', 'scanned', 'renewed', 'replaced'];
 const VISITED_HOSTS = [
@@ -187,13 +190,13 @@ function startClients(cluster: Cluster, ca: string): void {
       .on('error', () => undefined)
       .resume()
       .end(text);
+  for (const name of ['quiet', 'scanned']) get(name, '/page', '127.0.1.1', 0);
   get('streams', '/events', '127.0.1.1', 0);
   const timer = setInterval(() => {
     const visitor = `127.0.1.${1 + (++turn % 7)}`;
     for (const name of [...VISITED_HOSTS, ...TLS_HOSTS.filter((other) => other !== 'scanned')])
       get(name, '/page', visitor);
     for (const name of ['quiet', 'streams']) get(name, '/%00', BOT);
-    if (turn % 15 === 0) get('quiet', '/page', visitor);
     get('limited', '/page', BOT);
     get('unknown', '/page', visitor);
     get('polls', turn % 8 === 0 ? '/poll' : '/page', visitor);
@@ -237,7 +240,7 @@ it('announces each incident of a site as the manual says, and wakes nobody for a
 
   startClients(cluster, authority.certPem);
   restarted.close().closeAllConnections();
-  await sleep(20_000);
+  await sleep(RESTART_MS);
   await listen(restarted, restartedPort);
   await waitFor(
     'all messages',
@@ -249,8 +252,7 @@ it('announces each incident of a site as the manual says, and wakes nobody for a
       timeoutMs: 90_000,
     },
   );
-  // A false alarm for a single client would take this much longer than the incidents, and the next heartbeat would be due.
-  await sleep(30_000);
+  await sleep(QUIET_MS);
   expect(differences(SITUATIONS, announced)).toEqual([]);
   expect(heartbeatsCount).toBe(1);
   expect(announced.find(({ id }) => id === 'site-failing:errors.test')?.summary).toMatch(/seen on n1, n2, n3/);

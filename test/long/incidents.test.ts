@@ -11,6 +11,8 @@ import { differences } from '../harness/incident-table.ts';
 import { canMakeNetworks } from '../harness/lan.ts';
 
 const IPS = { moved: '10.77.0.101', closed: '10.77.0.102', cdn: '10.77.0.103', rival: '10.77.0.104' };
+/** A successful visit leaves no trace to wait for. */
+const VISITED_WITHIN_MS = 12_000;
 const SLOW = { timeoutMs: 90_000, everyMs: 1_000 };
 const ANNOUNCE = `import socket, sys, time
 link = socket.socket(socket.AF_PACKET, socket.SOCK_RAW)
@@ -61,8 +63,7 @@ describe.skipIf(!canMakeNetworks())('on three machines', () => {
   it('announces nothing while the nodes restart, and counts no visit as an error', async () => {
     await cluster.node('n1').must('rolling-restart', '--propagation', '0s');
     await whenOn('n1', ...Object.values(IPS));
-    // Each node visits each address within this time.
-    await sleep(12_000);
+    await sleep(VISITED_WITHIN_MS);
     await whenAnnounced({ 'the nodes restart one by one': /./ });
     expect((await cluster.node('n1').call('GET', '/metrics')).text).not.toMatch(
       /^flotilla_(requests|errors)_total\S* [1-9]/m,

@@ -7,6 +7,8 @@ export const DATA_FILES = {
   journal: 'journal',
   /** A lost quorum whose end this node has not reported yet, and its undelivered messages. */
   outage: 'outage',
+  /** The ports of virtual addresses that this node has reached on another one. */
+  visited: 'visited',
   /** Written by `flotilla restore`, and turned into a store at the next start. */
   restored: 'restored-state',
   /** Contains the reason why the node must not start. It is inside the store, so that it is moved away with it. */

@@ -39,6 +39,7 @@ const OPERATORS = new Set([
   'get /v1/failures',
   'get /v1/busiest',
   'post /v1/notifications/test',
+  'post /v1/notifications/relay',
 ]);
 /** Reads that require the admin role. */
 const ADMIN_READS = new Set(['/v1/backup', '/v1/credentials', '/v1/ports']);

@@ -13,6 +13,7 @@ import {
   routeId,
   type RouteSpec,
   routeSplit,
+  targetHash,
 } from '@flotilla/shared';
 import { bucketOf, FINAL_STATUS_MIN } from './duration-buckets.ts';
 
@@ -22,6 +23,7 @@ const NOT_MODIFIED = 304;
 const CLIENT_ERROR_STATUS_MIN = 400;
 const ERROR_STATUS_MIN = 500;
 const SUM_UNITS_PER_MS = 10;
+const SERVED_TARGETS_COUNT = 8;
 const COUNT_MAX = 2 ** 32 - 1;
 
 export interface CountedRoute {
@@ -37,8 +39,9 @@ export function countersOf(route: CountedRoute): RouteCounters {
 export class RouteCounters {
   /** True while the counters are in their listener's list for the next report. */
   isListed = false;
-  /** See `RouteCounts.served`. */
+  /** See `RouteCounts`. */
   servedCount = 0;
+  servedTargets: number[] = [];
   readonly #counts = new Array<number>(ROUTE_COUNTS_LENGTH).fill(0);
   readonly #spec: RouteSpec;
   /** The last pool of the route's split, or null. */
@@ -70,6 +73,10 @@ export class RouteCounters {
       this.#count(FIRST_BUCKET + bucketOf(durationMs));
       this.#sumMs += durationMs;
     }
+  }
+
+  served(target: string): void {
+    if (this.servedCount++ < SERVED_TARGETS_COUNT) this.servedTargets.push(targetHash(target));
   }
 
   /** Records one of the events that `ROUTE_COUNT` describes. */
@@ -104,6 +111,7 @@ export class RouteCounters {
     target[offset + ROUTE_COUNT.durationSum] = sum;
     this.#counts.fill(0);
     this.servedCount = 0;
+    this.servedTargets = [];
     this.#sumMs = Math.max(0, this.#sumMs - sum / SUM_UNITS_PER_MS);
     this.isListed = false;
   }
@@ -120,6 +128,13 @@ export function takeCounts(
 ): Omit<RouteCounts, 'listeners' | 'revision'> {
   const counts = new Uint32Array(routes.length * ROUTE_COUNTS_LENGTH);
   const served = routes.map(({ servedCount }) => servedCount);
+  const servedTargets = routes.map((route) => route.servedTargets);
   for (const [position, route] of routes.entries()) route.moveTo(counts, position * ROUTE_COUNTS_LENGTH);
-  return { keys: routes.map(({ id }) => `${listener}/${id}`), counts, served, names: routes.map(({ name }) => name) };
+  return {
+    keys: routes.map(({ id }) => `${listener}/${id}`),
+    counts,
+    served,
+    servedTargets,
+    names: routes.map(({ name }) => name),
+  };
 }

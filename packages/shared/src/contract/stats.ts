@@ -138,6 +138,8 @@ export interface RouteCounts {
   readonly counts: Uint32Array;
   /** For each key, the HTTP requests that a backend or the route itself has answered with a status below 400. */
   readonly served?: readonly number[];
+  /** For each key, the `targetHash` of the first few of those. */
+  readonly servedTargets?: readonly (readonly number[])[];
   /** The name of the route of each key, or ''. */
   readonly names: readonly string[];
   readonly listeners: Readonly<Record<string, ListenerCounts>>;

@@ -1,6 +1,7 @@
 /** Schema and validation of the settings that say which problems are reported, and to which webhooks. */
 import Type from 'typebox';
 import type { ErrorDetail } from '../errors.ts';
+import { LEVEL_OF } from '../feature-levels.ts';
 import { closed, type CompleteStatic, ID_PATTERN, oneOf } from './language/build.ts';
 
 const WEBHOOKS_MAX_COUNT = 8;
@@ -12,7 +13,7 @@ const WebhookSchema = closed({
   format: oneOf(
     WEBHOOK_FORMATS,
     'Plain JSON, an incoming webhook of Slack, a topic of ntfy, or a URL that is called each minute while all is well.',
-    { heartbeat: 10 },
+    { heartbeat: LEVEL_OF.heartbeats },
   ),
   // The schema has no pattern, because its error would quote a URL that was given by mistake.
   urlSecret: Type.String({ description: 'The name of the secret that contains the URL. It also names the webhook.' }),

@@ -47,6 +47,7 @@ export const notifications: Feature = ({ api, settings }) => {
     attach: (member) => attach(member, sender, api),
     routes: (app) => addNotificationRoutes(app, api, sender),
     clusterFindings: ({ webhooks }) => [...webhooks.entries()].flatMap(([name, row]) => webhookFinding(name, row)),
+    recordedProblems: ({ problems }) => Array.from(problems.entries(), ([, problem]) => problem),
     close: () => sender.close(),
   };
 };
@@ -121,8 +122,14 @@ function attach(member: Member, sender: Sender, api: ApiContext): MemberHooks {
 /** A warning can last for weeks, so only one about the messages themselves stops the heartbeats. */
 function isWell(member: Member): boolean {
   const { items, isComplete } = member.service('problems').list();
-  const isMute = Iterator.from(member.host.state.webhooks.entries()).some(([, { error }]) => error !== null);
-  return isComplete && !isMute && items.every(({ severity }) => severity !== 'critical');
+  const { webhooks, problems } = member.host.state;
+  // After a restart, the list needs a moment to have the recorded problems again.
+  const all = [
+    ...items,
+    ...Array.from(problems.entries(), ([id, problem]) => items.find((item) => item.id === id) ?? problem),
+  ];
+  const isMute = Iterator.from(webhooks.entries()).some(([, { error }]) => error !== null);
+  return isComplete && !isMute && all.every(({ severity }) => severity !== 'critical');
 }
 
 function recordingTask(member: Member): (leaderSinceMs: number) => Promise<void> {

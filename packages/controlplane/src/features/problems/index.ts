@@ -8,6 +8,7 @@ import { callerOf, NoQuery } from '../../api/exchange.ts';
 import { addRoute } from '../../api/route.ts';
 import { type Family, sample } from '../../metrics/exposition.ts';
 import type { Feature } from '../../node/feature.ts';
+import type { ReadonlyState } from '../../state-machine/index.ts';
 import { DEFAULTS } from './defaults.ts';
 import { NO_PROBLEMS } from './own-report.ts';
 import { type ProblemList, ProblemMonitor, UNKNOWN } from './problem-monitor.ts';
@@ -15,6 +16,13 @@ import { type ProblemList, ProblemMonitor, UNKNOWN } from './problem-monitor.ts'
 declare module '../../node/member-hooks.ts' {
   interface MemberServices {
     readonly problems: { list(): Pick<ProblemList, 'items' | 'isComplete' | 'omittedCount'> };
+  }
+}
+
+declare module '../../node/feature-hooks.ts' {
+  interface FeatureHooks {
+    /** The problems that the cluster has recorded as lasting. A new leader continues those about traffic. */
+    readonly recordedProblems?: (state: ReadonlyState) => readonly Problem[];
   }
 }
 
@@ -31,7 +39,7 @@ export const problems: Feature = (node) => {
     },
     onFailedHandshake: (handshake) => monitor()?.exchange.traffic.addHandshake(handshake),
     onOpenClients: (clients) => monitor()?.exchange.traffic.addOpen(clients),
-    onRouteCounts: (counts) => monitor()?.exchange.traffic.addCounts(counts),
+    onRouteCounts: (counts) => monitor()?.exchange.traffic.addCounts(counts, Date.now()),
   });
   return {
     attach(member) {

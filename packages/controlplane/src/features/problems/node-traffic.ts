@@ -1,9 +1,10 @@
 /**
  * Tallies the traffic of this node for the sites that have failures, here or on another node. While nothing fails, it
- * keeps and computes nothing.
+ * only remembers what it has served.
  */
 import {
   type AccessRecord,
+  addressBytes,
   type FailedHandshake,
   isOutcomeName,
   type OpenClient,
@@ -12,9 +13,11 @@ import {
   ROUTE_COUNT,
   ROUTE_COUNTS_LENGTH,
   type RouteCounts,
+  targetHash,
 } from '@flotilla/shared';
 import type { RouteIndex, SiteRoute } from './route-index.ts';
-import { addFailed, addNames, countClient, emptyTally, type Tally } from './tally.ts';
+import { ServedMemory } from './served-memory.ts';
+import { addFailed, addNames, countClient, emptyTally, HOME_TARGET, type Tally } from './tally.ts';
 
 export const SITES_MAX_COUNT = 1_000;
 
@@ -22,8 +25,9 @@ export const SITES_MAX_COUNT = 1_000;
 export type Tallies = readonly (readonly [site: string, tally: Tally])[];
 
 export class NodeTraffic {
-  /** The sites that have an account, for which successes count as well. */
-  watched: ReadonlySet<string> = new Set();
+  readonly memory = new ServedMemory();
+  /** The sites that have an account, for which successes count as well, each with the targets that have failed. */
+  watched: ReadonlyMap<string, readonly number[]> = new Map();
   readonly #nodeId: string;
   readonly #routes: () => RouteIndex;
   readonly #tallies = new Map<string, Tally>();
@@ -34,7 +38,7 @@ export class NodeTraffic {
   }
 
   addFailure(line: AccessRecord): void {
-    const { outcome = '', retried, client, pool = '', bytesOut = 0 } = line;
+    const { outcome = '', retried, client, pool = '', bytesOut = 0, target } = line;
     // Scanners request unknown hosts all the time.
     if (retried === true || !isOutcomeName(outcome) || outcome === 'no-route') return;
     const tally = this.#tallyOf(this.#routes().ofFailure(line), true);
@@ -42,7 +46,8 @@ export class NodeTraffic {
     // Many servers end a connection that they have served with a reset.
     const isHarmless = outcome === 'drain-deadline' || (outcome === 'stream-reset' && bytesOut > 0);
     if (isHarmless || ['none', 'client'].includes(OUTCOMES[outcome].fault)) return void tally.samples++;
-    addFailed(tally, client, outcome);
+    addFailed(tally, clientOf(client), outcome);
+    if (target !== undefined) addNames(tally.failedTargets, targetHash(target));
     const ofPool = pool === '' ? [] : [problemId('pool-down', pool), problemId('pool-overloaded', pool)];
     const isOwnFault = OUTCOMES[outcome].fault === 'proxy';
     const ofNode = isOwnFault ? (['memory-low', 'node-overloaded', 'node-incomplete'] as const) : [];
@@ -53,11 +58,13 @@ export class NodeTraffic {
     const found = this.#routes().ofServerName(listener, serverName);
     // Scanners send no name or any name, which a route for many hosts accepts although no certificate is meant to have it.
     const isMeant = found?.host === serverName || (fault !== 'name' && (serverName !== '' || fault !== null));
-    const isSite = found !== undefined && (found.host !== null || found.route.action.type !== 'respond');
+    const isSite = found !== undefined && (found.host !== null || found.pools.length > 0);
     const tally = isMeant && isSite ? this.#tallyOf(found, true) : undefined;
     if (tally === undefined) return;
-    if (fault === null) countClient(tally.handshakes, client);
-    else addFailed(tally, client, 'certificate-rejected');
+    if (fault === null) countClient(tally.handshakes, clientOf(client));
+    else addFailed(tally, clientOf(client), 'certificate-rejected');
+    const certificates = [certificate, this.#routes().clientCaOf(listener) ?? ''];
+    tally.tlsChangedMs = Math.max(tally.tlsChangedMs, this.memory.tlsChangedMs(listener, certificates));
     const codes = fault === 'date' ? (['certificate-expiring', 'certificate-order-failed'] as const) : [];
     this.#blame(tally, [
       ...codes.map((code) => problemId(code, certificate)),
@@ -65,19 +72,25 @@ export class NodeTraffic {
     ]);
   }
 
-  addCounts({ keys, counts, served = [] }: RouteCounts): void {
+  addCounts(report: RouteCounts, nowMs: number): void {
+    const { keys, counts, served = [], servedTargets = [] } = report;
+    this.memory.add(report, nowMs);
     for (const [position, key] of keys.entries()) {
       const read = (name: keyof typeof ROUTE_COUNT): number =>
         counts[position * ROUTE_COUNTS_LENGTH + ROUTE_COUNT[name]] ?? 0;
       const failures = read('failures');
       if (failures === 0 && this.watched.size + this.#tallies.size === 0) continue;
       const found = this.#routes().ofKey(key);
-      const tally = found?.isPlainRedirect === false ? this.#tallyOf(found, failures > 0) : undefined;
+      const tally = this.#tallyOf(found, failures > 0);
       if (found === undefined || tally === undefined) continue;
+      const ignored = found.isPlainAndLocal ? read('redirects') : 0;
       // A stream that has reached no backend is not among the requests.
-      const answered = Math.max(0, read('requests') + (found.isStream ? read('incomplete') : 0) - failures);
+      const answered = Math.max(0, read('requests') + (found.isStream ? read('incomplete') : 0) - failures - ignored);
       tally.answered += answered;
-      tally.served += found.isStream ? Math.min(answered, read('requests')) : (served[position] ?? 0);
+      tally.served += found.isStream
+        ? Math.min(answered, read('requests'))
+        : Math.max(0, (served[position] ?? 0) - ignored);
+      if (ignored === 0) addNames(tally.servedTargets, ...(servedTargets[position] ?? []));
       tally.failures += failures;
       tally.doubtful += found.pools.length === 0 ? failures : read('filtered');
     }
@@ -87,7 +100,7 @@ export class NodeTraffic {
     for (const { key, client, isNew } of clients) {
       const tally = this.#tallyOf(this.#routes().ofKey(key), false);
       if (tally === undefined) continue;
-      addNames(tally.openClients, client);
+      addNames(tally.openClients, clientOf(client));
       if (!isNew) continue;
       tally.answered++;
       tally.served++;
@@ -96,9 +109,24 @@ export class NodeTraffic {
 
   /** Returns the tallies since the previous call. */
   take(): Tallies {
+    for (const site of new Set([...this.watched.keys(), ...this.#tallies.keys()])) this.#addMemories(site);
     const tallies = [...this.#tallies];
     this.#tallies.clear();
     return tallies;
+  }
+
+  #addMemories(site: string): void {
+    const routes = this.#routes()
+      .routesOf(site)
+      .filter(({ isPlainAndLocal }) => !isPlainAndLocal);
+    const memories = routes.flatMap(({ key }) => this.memory.of(key) ?? []);
+    if (memories.length === 0) return;
+    const tally = this.#tallies.getOrInsertComputed(site, emptyTally);
+    const failed = [...tally.failedTargets, ...(this.watched.get(site) ?? [])];
+    tally.lastServedMs = Math.max(...memories.map(({ lastMs }) => lastMs));
+    tally.hasWorked = failed.some(
+      (target) => target === HOME_TARGET || memories.some(({ targets }) => targets.has(target)),
+    );
   }
 
   #blame(tally: Tally, causeIds: readonly string[]): void {
@@ -112,3 +140,7 @@ export class NodeTraffic {
     return isWanted ? this.#tallies.getOrInsertComputed(found.site, emptyTally) : this.#tallies.get(found.site);
   }
 }
+
+/** One machine can use all addresses of its IPv6 /64. */
+const clientOf = (address: string): string =>
+  address.includes(':') ? Buffer.from(addressBytes(address)).toString('hex', 0, 8) : address;

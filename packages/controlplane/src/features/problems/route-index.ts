@@ -13,12 +13,14 @@ import { poolsOf } from '../../metrics/pool-family.ts';
 export interface SiteRoute {
   /** The host of the route, or the name of its listener if it is for all hosts. */
   readonly site: string;
+  /** `listener/route ID`. */
+  readonly key: string;
   readonly host: string | null;
   readonly route: RouteSpec;
   readonly pools: readonly string[];
   readonly isStream: boolean;
-  /** A redirect from HTTP to HTTPS works even if the site does not. */
-  readonly isPlainRedirect: boolean;
+  /** True for a route of plain HTTP without a pool. Its redirects to HTTPS work even if the site does not. */
+  readonly isPlainAndLocal: boolean;
   readonly isInMaintenance: boolean;
 }
 
@@ -30,7 +32,7 @@ export interface PoolUse {
 
 interface ListenerIndex {
   readonly isStream: boolean;
-  readonly byId: ReadonlyMap<string, SiteRoute>;
+  readonly byKey: ReadonlyMap<string, SiteRoute>;
   readonly byHost: ReadonlyMap<string | null, readonly SiteRoute[]>;
 }
 
@@ -54,10 +56,12 @@ export class RouteIndex {
     return [...ofHost, ...(this.#indexOf(site)?.byHost.get(null) ?? [])];
   }
 
-  /** `key` is `listener/route ID`. */
+  clientCaOf(listener: string): string | null {
+    return this.#specs.get(listener)?.tls?.clientCa ?? null;
+  }
+
   ofKey(key: string): SiteRoute | undefined {
-    const [listener = '', id = ''] = key.split('/');
-    return this.#indexOf(listener)?.byId.get(id);
+    return this.#indexOf(key.slice(0, key.indexOf('/')))?.byKey.get(key);
   }
 
   ofServerName(listener: string, serverName: string): SiteRoute | undefined {
@@ -105,18 +109,19 @@ function indexListener({ name, protocol, routes, filters }: ListenerSpec): Liste
   const entries = routes.map(
     (route): SiteRoute => ({
       site: hostOf(route) ?? name,
+      key: `${name}/${routeId(route)}`,
       host: hostOf(route),
       route,
       pools: routeSplit(route).map(({ pool }) => pool),
       isStream: isStream || route.passthrough === true,
-      isPlainRedirect: protocol === 'http' && route.action.type === 'redirect',
+      isPlainAndLocal: protocol === 'http' && routeSplit(route).length === 0,
       isInMaintenance: isInMaintenance(filters) || isInMaintenance(route.filters),
     }),
   );
   return {
     isStream,
     // Of several routes with the same conditions, the first gets the requests.
-    byId: new Map(entries.toReversed().map((entry) => [routeId(entry.route), entry])),
+    byKey: new Map(entries.toReversed().map((entry) => [entry.key, entry])),
     byHost: Map.groupBy(entries, ({ host }) => host),
   };
 }

@@ -3,7 +3,7 @@ import { rounds } from '@flotilla/shared/testing';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { SiteAccount } from './site-account.ts';
-import { addFailed, countClient, emptyTally, type Reason, SLICE_MS, type Tally } from './tally.ts';
+import { addFailed, countClient, emptyTally, HOME_TARGET, type Reason, SLICE_MS, type Tally } from './tally.ts';
 
 /** The traffic of one slice. */
 interface Traffic {
@@ -21,6 +21,7 @@ interface Traffic {
   /** Failed handshakes without a known fault. */
   readonly handshakes?: number;
   readonly openClients?: readonly string[];
+  readonly more?: Partial<Tally>;
 }
 
 const times = (count: number, ...slices: Traffic[]): Traffic[] => Array.from({ length: count }, () => slices).flat();
@@ -34,7 +35,7 @@ function play(slices: readonly Traffic[]): string {
     const { good = 0, bad = 0, clients = 8, reason = 'server-error', sampled = Math.min(bad, 500) } = traffic;
     const { left = 0, doubtful = 0, notFound = 0, handshakes = 0, openClients = [] } = traffic;
     const counts = { answered: good + notFound, served: good, failures: bad + left, doubtful };
-    const tally = { ...emptyTally(), ...counts, openClients: [...openClients] };
+    const tally = { ...emptyTally(), ...counts, openClients: [...openClients], ...traffic.more };
     const nextClient = (): string => `10.0.0.${clientCount++ % clients}`;
     for (let count = 0; count < sampled + left; count++)
       addFailed(tally, nextClient(), count < sampled ? reason : 'client-gave-up');
@@ -51,6 +52,12 @@ function play(slices: readonly Traffic[]): string {
 }
 
 const ONE_CLIENT = { bad: 50, clients: 1 };
+const [PAGE, ODD_TARGET, ROBOTS] = [1, 2, 3];
+/** These are for a site that has been served. */
+const PAGE_FAILS = { lastServedMs: 1, failedTargets: [PAGE], hasWorked: true };
+const ODD_FAILS = { lastServedMs: 1, failedTargets: [ODD_TARGET] };
+const NEW_TLS = { lastServedMs: 1, tlsChangedMs: 2 };
+const success = (...servedTargets: number[]): Traffic => ({ good: servedTargets.length, more: { servedTargets } });
 
 it.each<[string, Traffic[], RegExp]>([
   ['all requests of several clients fail', times(6, { bad: 5 }), /^\.\.F+$/],
@@ -66,10 +73,23 @@ it.each<[string, Traffic[], RegExp]>([
   ['a busy site begins to fail', [{ good: 500, bad: 1 }, ...times(6, { bad: 500 })], /^\.{3}F+$/],
   ['the one request of each minute fails', times(6, ...minute({ bad: 1, clients: 1 })), /^\.{24}F+$/],
   ['half of a quiet site fails', times(30, { good: 1, bad: 1 }), /^\.{10,12}F+$/],
-  ['a small part has no backend', times(20, { good: 1_000, bad: 1, reason: 'no-backend' }), /^\.\.F+$/],
+  ['a small part has no backend', times(20, { good: 1_000, bad: 2, reason: 'no-backend' }), /^\.\.F+$/],
   ['clients give up on a site that hangs', times(6, { bad: 20, reason: 'client-gave-up' }), /^\.\.F+$/],
   ['a flood elsewhere takes all samples', times(9, { bad: 20, sampled: 0 }), /^\.{5}F+$/],
-  ['all clients break off their handshakes', times(6, { handshakes: 10 }), /^\.\.F+$/],
+  ['all clients reject a new certificate', times(6, { handshakes: 10, more: NEW_TLS }), /^\.\.F+$/],
+  ['a few clients reject it', times(9, { handshakes: 2, more: NEW_TLS }), /^\.{4}F+$/],
+  ['a CDN with one address rejects it', times(9, { handshakes: 10, clients: 1, more: NEW_TLS }), /^\.{5}F+$/],
+  [
+    'a page that has worked fails for one client, beside a monitor and 404s',
+    times(12, { bad: 5, clients: 1, good: 1, notFound: 1, more: { ...PAGE_FAILS, servedTargets: [ROBOTS] } }),
+    /^\.{5}F+$/,
+  ],
+  ['many clients fail on new targets', times(6, { bad: 10, more: ODD_FAILS }), /^\.\.F+$/],
+  [
+    'one client cannot connect to the backends',
+    times(9, { ...ONE_CLIENT, reason: 'no-backend', more: ODD_FAILS }),
+    /^\.{5}F+$/,
+  ],
 ])('reports a failing site without interruption if %s', (_, slices, expected) => {
   expect(play(slices)).toMatch(expected);
 });
@@ -87,9 +107,19 @@ it.each<[string, Traffic[]]>([
   ['a quiet site has rare errors', times(20, { bad: 1 }, ...times(9, { good: 1 }))],
   ['clients leave long polls', times(20, { good: 80, bad: 20, reason: 'client-gave-up' })],
   ['a maintenance page gets no samples', times(20, { bad: 100, sampled: 0, doubtful: 100 })],
-  ['many handshakes fail while visitors are served', times(20, { good: 1, handshakes: 100 })],
-  ['a scanner tries many handshakes on an idle site', times(20, { handshakes: 100, clients: 1 })],
-  ['several monitors check the certificate of an idle site', times(20, { handshakes: 3 })],
+  ['a bot is alone with odd requests', times(20, { ...ONE_CLIENT, more: ODD_FAILS })],
+  ['two bots make half of the requests', times(20, { good: 20, bad: 20, clients: 2, more: ODD_FAILS })],
+  [
+    'one client fails on a page that others get',
+    times(20, { ...ONE_CLIENT, good: 1, more: { ...PAGE_FAILS, servedTargets: [PAGE] } }),
+  ],
+  ['two scanners come to a service that was scaled to zero', times(2, { bad: 1, reason: 'no-backend' }, {}, {})],
+  ['many handshakes fail while visitors are served', times(20, { good: 1, handshakes: 100, more: NEW_TLS })],
+  [
+    'old clients reject a certificate that has worked',
+    times(20, { handshakes: 100, more: { ...NEW_TLS, lastServedMs: 3 } }),
+  ],
+  ['two monitors check the new certificate of an idle site', times(20, { handshakes: 2, more: NEW_TLS }, {}, {})],
 ])('reports nothing if %s', (_, slices) => {
   expect(play(slices)).toMatch(/^\.+$/);
 });
@@ -98,13 +128,27 @@ const OUTAGE = times(4, { bad: 50 });
 
 it.each<[string, Traffic[], RegExp]>([
   ['ten seconds after a recovery', times(8, { good: 50 }), /^F\.+$/],
-  ['although the usual errors remain', times(8, { good: 95, bad: 5 }), /^F\.+$/],
-  ['although one client still provokes errors', times(8, { good: 50, bad: 50, clients: 1 }), /^F\.+$/],
+  ['although the usual errors remain', times(8, { good: 95, bad: 5 }), /^F{1,2}\.+$/],
+  ['although one client still provokes errors', times(8, { good: 50, bad: 50, clients: 1 }), /^F{1,3}\.+$/],
   ['not in an hour of silence, but with the first success', [...times(720, {}), { good: 1 }], /^F{720}\.$/],
   ['not because scanners get 404', times(20, { notFound: 50 }), /^F+$/],
   ['only once the share of failures is well below the limit', times(20, { good: 89, bad: 11 }), /^F+$/],
 ])('ends the problem %s', (_, after, expected) => {
   expect(play([...OUTAGE, ...after]).slice(OUTAGE.length)).toMatch(expected);
+});
+
+it.each<[string, Traffic, RegExp]>([
+  ['the page that failed', success(PAGE), /^F*\.+$/],
+  ['the home page', success(HOME_TARGET), /^F*\.+$/],
+  ['many other pages', success(11, 12, 13, 14, 15), /^F*\.+$/],
+  ['a file that a monitor requests', success(ROBOTS), /^F+$/],
+])('decides whether a success of %s shows a recovery', (_, after, expected) => {
+  expect(play([...times(4, { bad: 50, more: PAGE_FAILS }), ...times(20, after)]).slice(4)).toMatch(expected);
+});
+
+it('takes no success for a recovery that also occurred during the outage', () => {
+  const outage = times(4, { bad: 50, good: 1, more: { ...PAGE_FAILS, servedTargets: [HOME_TARGET] } });
+  expect(play([...outage, ...times(20, success(HOME_TARGET))])).toMatch(/^\.\.F+$/);
 });
 
 it('never ends a problem unless a request has succeeded since it began', () => {

@@ -6,15 +6,18 @@
  * | nine in ten requests fail, of several clients | three slices |
  * | one in ten fails, not counting the client with the most failures, which may provoke them | three slices |
  * | several clients find no backend in a pool, however small their share is | three slices |
- * | one client fails, and nobody else is served or has a working connection | half a minute |
+ * | one client fails, and nobody gets what it requests or has a working connection | half a minute |
  *
- * It has recovered only once a request has succeeded.
+ * Bots provoke errors with odd requests. So the errors of a few clients on a site that has worked count only if they
+ * concern a target that has worked too. A site has recovered only once `RecoveryEvidence` shows that.
  */
+import { isOutcomeName, OUTCOMES } from '@flotilla/shared';
+import { RecoveryEvidence } from './recovery-evidence.ts';
 import { addFailed, addTally, emptyTally, type Reason, requestsOf, SLICE_MS, type Tally, totalOf } from './tally.ts';
 
 const WINDOW_MS = 3 * SLICE_MS;
 /** A quiet site needs this long for enough requests. */
-const KEPT_MS = 600_000;
+export const KEPT_MS = 600_000;
 const SLICES_MAX_COUNT = 48;
 /** After this time without a failure, one success ends a problem. */
 export const CALM_MS = 30_000;
@@ -22,9 +25,16 @@ export const CALM_MS = 30_000;
 const TOTAL = { failuresCount: 3, ratio: 0.9, answeredMaxCount: 15 };
 const PARTIAL = { requestsCount: 40, failuresCount: 10, ratio: 0.1 };
 /** Other visitors may just be rare, so the time is at least this multiple of their longest recent pause. */
-const ALONE = { spanMs: 30_000, pausesCount: 3 };
-/** Handshakes without a known fault count only in a slice in which this many fail, and no request is answered. */
-const HANDSHAKES = { failuresCount: 4, clientsCount: 3 };
+const ALONE = { spanMs: 30_000, pausesCount: 3, ratio: 0.6 };
+/** Scanners also come to a service that was scaled to zero, but not this often. */
+const STRANDED_COUNT = 6;
+/** More clients than this are not all bots. */
+const FEW_CLIENTS_COUNT = 4;
+/**
+ * Handshakes without a known fault count only if nothing has been served since the TLS settings changed, and if they are
+ * more frequent than those of monitors.
+ */
+const HANDSHAKES = { failuresCount: 6, slicesCount: 6 };
 /** Clients leave long polls all the time, so those that give up count only once this share of the requests fails. */
 const GAVE_UP_RATIOS = { leaving: 0.25, outage: 0.75 };
 /** A recovery needs as many requests as would have had this many failures, so that chance does not end a problem. */
@@ -60,6 +70,8 @@ export class SiteAccount {
   readonly #outage = new Judge(GAVE_UP_RATIOS.outage);
   readonly #leaving = new Judge(GAVE_UP_RATIOS.leaving);
   #open = emptyTally();
+  /** The numbers of failed handshakes without a known fault in the latest slices. */
+  #handshakesCounts: number[] = [];
   /** It stays while other outcomes take over, so that there is no gap before the outage is found. */
   #lastLeaving: Failing | null = null;
 
@@ -76,7 +88,11 @@ export class SiteAccount {
   }
 
   get isCalm(): boolean {
-    return this.#outage.isCalm && this.#leaving.isCalm;
+    return this.#outage.isCalm && this.#leaving.isCalm && this.#handshakesCounts.every((count) => count === 0);
+  }
+
+  get failedTargets(): number[] {
+    return this.#leaving.failedTargets;
   }
 
   add(tally: Tally): void {
@@ -84,21 +100,25 @@ export class SiteAccount {
   }
 
   /** Continues a problem that another leader has found. */
-  resume(sinceMs: number, isOutage: boolean, nowMs: number): void {
+  resume(known: { sinceMs: number; isOutage: boolean; lastFailureMs: number; failedTargets: readonly number[] }): void {
+    const { sinceMs, isOutage, lastFailureMs, failedTargets } = known;
     const failing: Failing = { sinceMs, ratio: 1, reason: isOutage ? null : 'client-gave-up', causeIds: [], nodes: [] };
-    this.#leaving.resume(failing, nowMs);
-    if (isOutage) this.#outage.resume(failing, nowMs);
-    else this.#lastLeaving = failing;
+    for (const judge of isOutage ? [this.#leaving, this.#outage] : [this.#leaving])
+      judge.resume(failing, lastFailureMs, failedTargets);
+    if (!isOutage) this.#lastLeaving = failing;
   }
 
   /** Must be called every `SLICE_MS`. */
   closeSlice(endMs: number): void {
     const tally = this.#open;
     this.#open = emptyTally();
-    const clients = Object.entries(tally.handshakes);
-    const areMany = clients.length >= HANDSHAKES.clientsCount && totalOf(tally.handshakes) >= HANDSHAKES.failuresCount;
-    if (areMany && tally.answered === 0)
-      for (const [client, count] of clients) addFailed(tally, client, 'handshake-failed', count);
+    const isUntried = tally.answered === 0 && tally.tlsChangedMs > tally.lastServedMs;
+    this.#handshakesCounts = [...this.#handshakesCounts, isUntried ? totalOf(tally.handshakes) : 0].slice(
+      -HANDSHAKES.slicesCount,
+    );
+    if (isUntried && this.#handshakesCounts.reduce((sum, count) => sum + count) >= HANDSHAKES.failuresCount)
+      for (const [client, count] of Object.entries(tally.handshakes))
+        addFailed(tally, client, 'handshake-failed', count);
     if (requestsOf(tally) > 0) this.lastRequestMs = endMs;
     for (const judge of [this.#outage, this.#leaving]) judge.add({ endMs, tally });
     const { failing } = this.#leaving;
@@ -112,9 +132,11 @@ class Judge {
   readonly #gaveUpRatio: number;
   /** The oldest come first. Slices without requests are omitted. */
   #slices: Slice[] = [];
-  /** The ends of the recent slices in which a request was answered. */
-  #answeredMs: number[] = [];
-  #lastServedMs = -Infinity;
+  /** The ends of the recent slices that contradict the failures of a single client. */
+  #contradictedMs: number[] = [];
+  #evidence = new RecoveryEvidence();
+  /** When the evidence of a recovery was last seen. */
+  #recoveredMs = -Infinity;
   /** When the recent requests last had enough failures for the site to count as failing. */
   #foundMs = 0;
 
@@ -127,27 +149,37 @@ class Judge {
     return this.failing === null && this.#slices.every(({ tally }) => this.#failuresOf(tally).all === 0);
   }
 
-  resume(failing: Failing, nowMs: number): void {
+  get failedTargets(): number[] {
+    return this.failing === null ? (this.#slices.at(-1)?.tally.failedTargets ?? []) : [...this.#evidence.failed];
+  }
+
+  resume(failing: Failing, lastFailureMs: number, failedTargets: readonly number[]): void {
     this.failing = failing;
-    // The failures are of unknown age, but earlier than any request that this account will see.
-    this.lastFailureMs = nowMs - SLICE_MS;
+    this.lastFailureMs = lastFailureMs;
+    this.#evidence.noteFailing({ failedTargets: [...failedTargets], servedTargets: [] });
   }
 
   add(slice: Slice): void {
     const { endMs: nowMs, tally } = slice;
     if (requestsOf(tally) > 0) this.#slices.push(slice);
     this.#slices = this.#slices.filter(({ endMs }) => nowMs - endMs < KEPT_MS).slice(-SLICES_MAX_COUNT);
-    if (tally.answered > 0) this.#answeredMs = [...this.#answeredMs.filter((atMs) => nowMs - atMs < KEPT_MS), nowMs];
-    if (tally.served > 0) this.#lastServedMs = nowMs;
     if (this.#failuresOf(tally).all > 0) this.lastFailureMs = nowMs;
+    const recent = this.#window(nowMs, ALONE.spanMs, TOTAL.failuresCount);
+    if (contradicts(tally, recent.sum))
+      this.#contradictedMs = [...this.#contradictedMs.filter((atMs) => nowMs - atMs < KEPT_MS), nowMs];
     const found =
-      this.#findTotal(nowMs) ?? this.#findPartial(nowMs) ?? this.#findStranded(nowMs) ?? this.#findAlone(slice);
-    if (found !== null) this.#foundMs = nowMs;
+      this.#findTotal(nowMs) ?? this.#findPartial(nowMs) ?? this.#findStranded(nowMs) ?? this.#findAlone(slice, recent);
     const known = this.failing;
-    if (known === null) this.failing = found;
-    else if (found?.reason !== 'no-backend' && this.#hasEnded(known, nowMs)) [this.failing, this.#slices] = [null, []];
-    else if (found !== null)
-      this.failing = { ...found, sinceMs: known.sinceMs, ratio: Math.max(found.ratio, known.ratio) };
+    if (found !== null) {
+      this.#foundMs = nowMs;
+      // An older slice may have successes from before the failures began.
+      this.#evidence.noteFailing({ ...this.#window(nowMs, 2 * SLICE_MS).sum, failedTargets: recent.sum.failedTargets });
+      this.failing = { ...found, sinceMs: (known ?? found).sinceMs, ratio: Math.max(found.ratio, known?.ratio ?? 0) };
+    } else if (known !== null) {
+      if (this.#evidence.isShownBy(tally)) this.#recoveredMs = nowMs;
+      if (this.#hasEnded(known, nowMs))
+        [this.failing, this.#slices, this.#evidence] = [null, [], new RecoveryEvidence()];
+    }
     // A busy site needs no older slices.
     if (this.failing === null) this.#slices = [...this.#window(nowMs, ALONE.spanMs, PARTIAL.requestsCount).slices];
   }
@@ -201,24 +233,25 @@ class Judge {
 
   #findStranded(nowMs: number): Failing | null {
     const window = this.#window(nowMs, ALONE.spanMs);
-    if (window.sum.strandedClients.length < 2) return null;
-    const found = this.#lasting(window, nowMs, WINDOW_MS, ({ strandedClients }) => strandedClients.length > 0);
+    const { strandedClients, reasons } = window.sum;
+    const count = (reasons['no-backend'] ?? 0) + (reasons['upstream-connect-failure'] ?? 0);
+    if (strandedClients.length < 2 || count < STRANDED_COUNT) return null;
+    const found = this.#lasting(window, nowMs, WINDOW_MS, (tally) => tally.strandedClients.length > 0);
     return found && { ...found, reason: 'no-backend' };
   }
 
-  #findAlone({ endMs: nowMs, tally }: Slice): Failing | null {
-    const window = this.#window(nowMs, ALONE.spanMs, TOTAL.failuresCount);
+  #findAlone({ endMs: nowMs, tally }: Slice, window: Window): Failing | null {
     const { sum } = window;
-    if (sum.answered > 0 || this.#failuresOf(sum).all < Math.max(TOTAL.failuresCount, TOTAL.ratio * requestsOf(sum)))
-      return null;
-    if (tally.openClients.some((client) => !(client in sum.clients))) return null;
-    const times = this.#answeredMs;
+    if (this.#failuresOf(sum).all < Math.max(TOTAL.failuresCount, ALONE.ratio * requestsOf(sum))) return null;
+    if (contradicts(sum, sum) || tally.openClients.some((client) => !(client in sum.clients))) return null;
+    const times = this.#contradictedMs;
     const pauseMs = Math.max(0, ...times.slice(1).map((atMs, at) => atMs - (times[at] ?? atMs)));
     if (nowMs - (times.at(-1) ?? -Infinity) < ALONE.pausesCount * pauseMs) return null;
-    return this.#lasting(window, nowMs, ALONE.spanMs);
+    const found = this.#lasting(window, nowMs, ALONE.spanMs);
+    return found && { ...found, ratio: this.#failuresOf(sum).all / requestsOf(sum) };
   }
 
-  /** Returns null for a burst that is over, or that has not yet lasted for `spanMs`. */
+  /** Returns null for a burst that is over, that has not yet lasted for `spanMs`, or that bots may have provoked. */
   #lasting(
     { slices, sum }: Window,
     nowMs: number,
@@ -231,22 +264,36 @@ class Judge {
     const { ignoresGaveUp = false } = this.#failuresOf(sum);
     const counted = Object.entries(sum.reasons).filter(([name]) => !ignoresGaveUp || name !== 'client-gave-up');
     const [reason = null] = counted.sort(([, a], [, b]) => b - a).map(([name]) => name as Reason);
+    if (mayBeProvoked(sum, reason)) return null;
     const { causeIds, nodes } = sum;
     return { sinceMs: first.endMs - SLICE_MS, ratio: this.#ratioOf(sum), reason, causeIds, nodes };
   }
 
   #hasEnded({ ratio, reason }: Failing, nowMs: number): boolean {
-    if (this.#lastServedMs < this.#foundMs) return false;
+    if (this.#recoveredMs <= this.#foundMs) return false;
     // Just below their limit, clients that give up do not count at all, so a small dip looks like a full recovery.
     if (reason === 'client-gave-up' && nowMs - this.#foundMs < CALM_MS) return false;
     // Failures of a quiet site are far apart, so several of them must be overdue.
     const badMs = this.#slices.filter(({ tally }) => this.#failuresOf(tally).all > 0).map(({ endMs }) => endMs);
     const gapMs = (this.lastFailureMs - (badMs[0] ?? this.lastFailureMs)) / Math.max(1, badMs.length - 1);
     const isCalm = nowMs - this.lastFailureMs >= Math.max(CALM_MS, 5 * gapMs);
-    if (isCalm && this.#lastServedMs > this.lastFailureMs) return true;
+    if (isCalm && this.#recoveredMs > this.lastFailureMs) return true;
     const neededCount = RECOVERY_FAILURES_COUNT / ratio;
     const { sum } = this.#window(nowMs, 2 * SLICE_MS, neededCount);
     const isLow = this.#ratioOf(sum) < Math.min(ratio / 4, 0.8 * PARTIAL.ratio);
-    return sum.served > 0 && requestsOf(sum) >= neededCount && isLow;
+    return requestsOf(sum) >= neededCount && isLow;
   }
+}
+
+function mayBeProvoked({ hasWorked, lastServedMs, failedTargets, clients }: Tally, reason: Reason | null): boolean {
+  // No request can cause a failure that occurs before a backend has read it.
+  const hasReachedBackend =
+    reason !== null && isOutcomeName(reason) && ['head', 'body', 'done'].includes(OUTCOMES[reason].phase);
+  const isOdd = failedTargets.length > 0 && lastServedMs > 0 && !hasWorked;
+  return hasReachedBackend && isOdd && Object.keys(clients).length <= FEW_CLIENTS_COUNT;
+}
+
+/** Whether traffic shows that the site works although a single client fails. Successes elsewhere do not excuse a target that has worked. */
+function contradicts({ answered, servedTargets }: Tally, { hasWorked, failedTargets }: Tally): boolean {
+  return hasWorked ? servedTargets.some((target) => failedTargets.includes(target)) : answered > 0;
 }

@@ -1,5 +1,12 @@
 /** Tests which site a failure is attributed to, and how the tallies of several nodes add up. */
-import { type AccessRecord, type FailedHandshake, ROUTE_COUNT, ROUTE_COUNTS_LENGTH, routeId } from '@flotilla/shared';
+import {
+  type AccessRecord,
+  type FailedHandshake,
+  ROUTE_COUNT,
+  ROUTE_COUNTS_LENGTH,
+  routeId,
+  targetHash,
+} from '@flotilla/shared';
 import { expect, it } from 'vitest';
 import { compileRouting } from '../../state-machine/index.ts';
 import { TestLog } from '../../state-machine/testing/log.ts';
@@ -43,7 +50,7 @@ class Cluster {
       act();
       for (const node of [this.n1, this.n2]) this.accounts.add(JSON.parse(JSON.stringify(node.take())));
       this.accounts.closeSlice((this.#nowMs += SLICE_MS));
-      for (const node of [this.n1, this.n2]) node.watched = new Set(this.accounts.sites);
+      for (const node of [this.n1, this.n2]) node.watched = new Map(this.accounts.sites);
     }
     const items = new Onsets().complete(this.accounts.findings(this.#nowMs), { nowMs: this.#nowMs, logOffsetMs: 0 });
     return mergeProblems({ common: [], byNode: new Map([['n3', items]]), memberCount: 3, hasQuorum: true });
@@ -52,15 +59,27 @@ class Cluster {
   elect(): void {
     const recorded = this.play(0);
     this.accounts = new SiteAccounts(() => this.index);
-    this.accounts.resume(recorded, this.#nowMs);
+    this.accounts.resume(recorded, this.n2.watched, this.#nowMs);
   }
 }
 
-function serve(node: NodeTraffic, route: number, count: number): void {
+function serve(node: NodeTraffic, route: number, count: number, target = '/'): void {
   const counts = new Uint32Array(ROUTE_COUNTS_LENGTH);
   counts[ROUTE_COUNT.requests] = count;
+  counts[ROUTE_COUNT.redirects] = route === REDIRECT ? count : 0;
   const keys = [`web/${routeId(listeners[0]!.routes[route]!)}`];
-  node.addCounts({ keys, counts, served: [count], names: [''], listeners: {}, revision: 1 });
+  node.addCounts(
+    {
+      keys,
+      counts,
+      served: [count],
+      servedTargets: [count > 0 ? [targetHash(target)] : []],
+      names: [''],
+      listeners: {},
+      revision: 1,
+    },
+    1,
+  );
 }
 
 const request = (host: string, pool: string, outcome = 'server-error') => ({
@@ -128,6 +147,17 @@ it('counts what the other nodes serve, but not their redirects from plain HTTP',
   ]);
 });
 
+it.each([
+  ['/item/2', 1],
+  ['/item/%00', 0],
+])('asks the other nodes whether the failing target %s has worked', (target, expectedCount) => {
+  const cluster = new Cluster();
+  cluster.play(5, () => serve(cluster.n2, SHOP, 1, '/item/1'));
+  expect(cluster.play(60, () => cluster.n1.addFailure({ ...request('shop.test', 'a'), target }))).toHaveLength(
+    expectedCount,
+  );
+});
+
 function failingCluster(): Cluster {
   const cluster = new Cluster();
   const fail = (): void => {
@@ -140,10 +170,14 @@ function failingCluster(): Cluster {
 
 it('keeps a problem through silence and an election, says that nobody has come, and ends it with a success', () => {
   const cluster = failingCluster();
+  expect(cluster.play(300)).toMatchObject([
+    { severity: 'critical', effect: expect.stringContaining('no visitor since') },
+  ]);
   const [before] = cluster.play(600);
-  expect(before).toMatchObject({ severity: 'critical', effect: expect.stringContaining('no visitor since') });
+  expect(before?.severity).toBe('warning');
   cluster.elect();
   expect(cluster.play(600)).toEqual([before]);
+  expect(cluster.play(60, () => serve(cluster.n2, SHOP, 1, '/robots.txt'))).toHaveLength(1);
   expect(cluster.play(5, () => serve(cluster.n2, SHOP, 1))).toEqual([]);
 });
 

@@ -1,10 +1,11 @@
 /** The accounts of all sites that have recent failures. Pure: the time is a parameter. */
 import { isAboutTraffic, type Problem } from '@flotilla/shared';
 import type { Finding } from '../../node/finding.ts';
-import { SITES_MAX_COUNT, type Tallies } from './node-traffic.ts';
+import { type NodeTraffic, SITES_MAX_COUNT, type Tallies } from './node-traffic.ts';
 import type { RouteIndex } from './route-index.ts';
-import { SiteAccount } from './site-account.ts';
+import { KEPT_MS, SiteAccount } from './site-account.ts';
 import { siteFindings } from './site-findings.ts';
+import { SLICE_MS } from './tally.ts';
 
 export class SiteAccounts {
   readonly #routes: () => RouteIndex;
@@ -15,8 +16,9 @@ export class SiteAccounts {
     this.#routes = routes;
   }
 
-  get sites(): string[] {
-    return [...this.#accounts.keys()];
+  /** Each site with the targets that have failed. */
+  get sites(): [site: string, targets: number[]][] {
+    return Array.from(this.#accounts, ([site, { failedTargets }]) => [site, failedTargets]);
   }
 
   add(tallies: Tallies): void {
@@ -29,12 +31,19 @@ export class SiteAccounts {
   }
 
   /** Continues the recorded problems, because a restart or an election is no recovery. */
-  resume(recorded: Iterable<Problem>, nowMs: number): void {
+  resume(recorded: Iterable<Problem>, targets: NodeTraffic['watched'], nowMs: number): void {
     for (const problem of recorded) {
       if (!isAboutTraffic(problem.code)) continue;
       const account = this.#accounts.getOrInsertComputed(problem.subject, () => new SiteAccount());
       if (account.outage !== null) continue;
-      account.resume(Date.parse(problem.since), problem.code === 'site-failing', nowMs);
+      const isOutage = problem.code === 'site-failing';
+      account.resume({
+        sinceMs: Date.parse(problem.since),
+        isOutage,
+        // The time of the last failure is not recorded. It is before any request that this account will see.
+        lastFailureMs: nowMs - (isOutage && problem.severity !== 'critical' ? KEPT_MS : SLICE_MS),
+        failedTargets: targets.get(problem.subject) ?? [],
+      });
       this.#inherited.set(account, problem);
     }
   }

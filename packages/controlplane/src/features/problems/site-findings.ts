@@ -2,7 +2,7 @@
 import { isOutcomeName, OUTCOMES, type Problem } from '@flotilla/shared';
 import type { Finding } from '../../node/finding.ts';
 import type { SiteRoute } from './route-index.ts';
-import { CALM_MS, type Failing, type SiteAccount } from './site-account.ts';
+import { CALM_MS, type Failing, KEPT_MS, type SiteAccount } from './site-account.ts';
 import type { Reason } from './tally.ts';
 
 const HANDSHAKE_MEANINGS: Readonly<Record<string, string>> = {
@@ -28,13 +28,15 @@ export function siteFindings(site: Site, nowMs: number): Finding[] {
   const { outage, leaving } = site.account;
   const failing = outage ?? leaving;
   if (failing === null) return [];
-  const served = site.routes.filter(({ isPlainRedirect }) => !isPlainRedirect);
+  const served = site.routes.filter(({ isPlainAndLocal, isInMaintenance }) => isInMaintenance || !isPlainAndLocal);
   const isClosed = served.length > 0 && served.every(({ isInMaintenance }) => isInMaintenance);
   const finding: Finding = {
     code: outage === null ? 'clients-giving-up' : 'site-failing',
     subject: site.name,
     ...describe(site, failing),
     effect: silenceOf(site.account, nowMs) ?? shareOf(site, failing),
+    // Critical means that clients are failing now.
+    ...(nowMs - site.account.lastFailureMs >= KEPT_MS && { severity: 'warning' }),
     sinceMs: failing.sinceMs,
     seenOn: failing.nodes.toSorted(),
     causeIds: failing.causeIds,
@@ -79,6 +81,6 @@ function shareOf(site: Site, { ratio, nodes }: Failing): string {
 function silenceOf({ lastFailureMs, lastRequestMs }: SiteAccount, nowMs: number): string | null {
   if (nowMs - lastFailureMs < CALM_MS) return null;
   return lastRequestMs > lastFailureMs
-    ? 'Too few requests have succeeded since the last failure to show a recovery.'
-    : 'It has had no visitor since the last failure, so it may still be broken. One successful request ends this.';
+    ? 'What has failed has not been requested successfully since, so it may still be broken.'
+    : 'It has had no visitor since the last failure, so it may still be broken. Load it to check.';
 }

@@ -4,12 +4,13 @@
  * The numbers of requests and failures are exact. The outcomes and clients of the failures are a sample, because the
  * proxy threads report only a limited number of them.
  */
-import type { OutcomeName } from '@flotilla/shared';
+import { type OutcomeName, targetHash } from '@flotilla/shared';
 
 export const SLICE_MS = 5_000;
 /** A client with most of the failures is among the first. */
 const CLIENTS_MAX_COUNT = 16;
-const NAMES_MAX_COUNT = 8;
+const NAMES_MAX_COUNT = 16;
+export const HOME_TARGET = targetHash('/');
 
 /** An outcome, or a handshake that failed with or without a known fault of the certificate. */
 export type Reason = OutcomeName | 'certificate-rejected' | 'handshake-failed';
@@ -28,8 +29,17 @@ export interface Tally {
   /** These two leave out the samples that were intended, or did the client no harm. */
   readonly reasons: Counts<Reason>;
   readonly clients: Counts;
+  /** The hashes of some targets of failed and of successful requests. */
+  readonly failedTargets: number[];
+  readonly servedTargets: number[];
+  /** Whether a target that fails has been served before. A bot provokes errors with targets that never were. */
+  hasWorked: boolean;
+  /** When the site was last served, or 0 if no node remembers that. */
+  lastServedMs: number;
   /** The failed handshakes without a known fault, by client. Scanners and monitors cause them too. */
   readonly handshakes: Counts;
+  /** When the certificate or the settings of those handshakes last changed, or 0. */
+  tlsChangedMs: number;
   /** Some clients that found no backend in their pool. */
   readonly strandedClients: string[];
   /** Some clients whose connection works and is still open. */
@@ -48,7 +58,12 @@ export const emptyTally = (): Tally => ({
   samples: 0,
   reasons: {},
   clients: {},
+  failedTargets: [],
+  servedTargets: [],
+  hasWorked: false,
+  lastServedMs: 0,
   handshakes: {},
+  tlsChangedMs: 0,
   strandedClients: [],
   openClients: [],
   causeIds: [],
@@ -65,7 +80,7 @@ export function countClient(counts: Counts, client: string, count = 1): void {
     counts[client] = (counts[client] ?? 0) + count;
 }
 
-export function addNames(list: string[], ...names: readonly string[]): void {
+export function addNames<Name>(list: Name[], ...names: readonly Name[]): void {
   for (const name of names) if (list.length < NAMES_MAX_COUNT && !list.includes(name)) list.push(name);
 }
 
@@ -79,6 +94,9 @@ export function addFailed(tally: Tally, client: string, reason: Reason, count = 
 
 export function addTally(sum: Tally, other: Tally): void {
   for (const field of ['answered', 'served', 'failures', 'doubtful', 'samples'] as const) sum[field] += other[field];
+  for (const field of ['lastServedMs', 'tlsChangedMs'] as const) sum[field] = Math.max(sum[field], other[field]);
+  sum.hasWorked ||= other.hasWorked;
+  for (const field of ['failedTargets', 'servedTargets'] as const) addNames(sum[field], ...other[field]);
   const reasons: Counts = sum.reasons;
   for (const [reason, count] of Object.entries(other.reasons)) reasons[reason] = (reasons[reason] ?? 0) + count;
   for (const field of ['clients', 'handshakes'] as const)

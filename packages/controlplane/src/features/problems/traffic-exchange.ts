@@ -3,7 +3,7 @@
  * and each node sends it the tallies for those and for its own failures. A node without a link to a leader keeps accounts
  * of its own traffic.
  */
-import { LEVEL_OF } from '@flotilla/shared';
+import { LEVEL_OF, type Problem } from '@flotilla/shared';
 import { type ClusterHost, nameOf } from '../../host/cluster-host.ts';
 import type { NodeServices } from '../../node/feature.ts';
 import type { PeerChannel } from '../../rpc/peer-links.ts';
@@ -20,25 +20,28 @@ const CLOSE_DELAY_MS = 1_500;
 /** A node keeps its own accounts for this long after the leader has taken over, until it has the leader's problems. */
 const HANDOVER_MS = 3_000;
 
-type Message = { readonly tallies: Tallies } | { readonly watched: readonly string[] };
+type Message = { readonly tallies: Tallies } | { readonly watched: SiteAccounts['sites'] };
 
 export class TrafficExchange {
   readonly traffic: NodeTraffic;
   readonly accounts: SiteAccounts;
   readonly #host: ClusterHost;
   readonly #publisher: NodeServices['publisher'];
+  readonly #recorded: () => readonly Problem[];
   readonly #channel: PeerChannel<Message>;
   readonly #linked = new Set<string>();
   #leader: string | null | undefined;
+  #isShared = false;
   /** When this node last kept the accounts itself, or null if it has cleared them since. */
   #keptMs: number | null = null;
   #talliedSlice = 0;
   #closedSlice = 0;
   #announced = '';
 
-  constructor({ peerLinks, publisher }: NodeServices, host: ClusterHost, routes: () => RouteIndex) {
+  constructor({ peerLinks, publisher, features }: NodeServices, host: ClusterHost, routes: () => RouteIndex) {
     this.#host = host;
     this.#publisher = publisher;
+    this.#recorded = () => features().flatMap((feature) => feature.recordedProblems?.(host.state) ?? []);
     this.traffic = new NodeTraffic(host.nodeId, routes);
     this.accounts = new SiteAccounts(routes);
     this.#channel = peerLinks.channel<Message>('accounts', {
@@ -48,7 +51,7 @@ export class TrafficExchange {
       },
       onMessage: (_peer, message) => {
         if ('tallies' in message) this.#add(message.tallies);
-        else this.traffic.watched = new Set(message.watched);
+        else this.traffic.watched = new Map(message.watched);
       },
       onClose: (peer) => this.#linked.delete(peer),
     });
@@ -84,7 +87,7 @@ export class TrafficExchange {
     this.#channel.close();
   }
 
-  /** Returns true if the leader has changed. */
+  /** Returns true if another node keeps the accounts now. */
   #followLeader(nowMs: number): boolean {
     const { state, nodeId } = this.#host;
     const { leader: replica, quorum } = this.#host.status();
@@ -92,16 +95,14 @@ export class TrafficExchange {
     const isShared = clusterLevel(state) >= LEVEL_OF.siteAccounts;
     const peers = leader === nodeId ? [...state.members.keys()] : [leader ?? nodeId];
     this.#channel.connect(isShared ? peers : []);
-    if (leader === this.#leader) return false;
+    if (leader === this.#leader && isShared === this.#isShared) return false;
     this.#leader = leader;
+    this.#isShared = isShared;
     this.#announced = '';
     // Without the tallies of the other nodes, a node that has no clients would never see the recovery.
     const isKeeper = leader === null || leader === nodeId;
     if (isKeeper && (isShared || state.members.size === 1))
-      this.accounts.resume(
-        Array.from(state.problems.entries(), ([, problem]) => problem),
-        sliceAt(nowMs) * SLICE_MS,
-      );
+      this.accounts.resume(this.#recorded(), this.traffic.watched, sliceAt(nowMs) * SLICE_MS);
     return true;
   }
 
@@ -109,7 +110,7 @@ export class TrafficExchange {
     const tallies = this.traffic.take();
     const served = new Set(tallies.flatMap(([site, tally]) => (tally.served > 0 ? site : [])));
     // Open connections matter only for a site without other successes, and finding them takes a visit to each one.
-    if (!this.traffic.watched.isSubsetOf(served)) this.#publisher.collectOpen();
+    if (this.traffic.watched.keys().some((site) => !served.has(site))) this.#publisher.collectOpen();
     return tallies;
   }
 
@@ -120,7 +121,7 @@ export class TrafficExchange {
   #announce(): void {
     const watched = this.accounts.sites;
     const text = JSON.stringify(watched);
-    this.traffic.watched = new Set(watched);
+    this.traffic.watched = new Map(watched);
     if (text === this.#announced) return;
     this.#announced = text;
     for (const peer of this.#linked) this.#channel.send(peer, { watched });

@@ -43,10 +43,7 @@ function conflictFinding({ address: subject, rival }: AddressStatus): Finding[] 
 function lackingFindings(state: ReadonlyState, subject: string, { addresses }: SteeringReport): Finding[] {
   const lacking = addresses.filter(
     (item) =>
-      (item.interface === null || item.isUnreachable === true) &&
-      item.fault !== '' &&
-      !item.foreign &&
-      allocatedIp(state, item.name) === undefined,
+      item.interface === null && item.fault !== '' && !item.foreign && allocatedIp(state, item.name) === undefined,
   );
   const texts = lacking.map(({ address, fault }) => `Node ${subject} cannot hold ${address}: ${fault}`);
   const fields = {

@@ -1,29 +1,39 @@
 /**
- * Judges the visits to the addresses that this node holds. A path is unreachable once all visitors have failed for a
- * while and no real client has arrived there, and stays so until a visitor or a client gets through. Pure: the time is a
- * parameter.
+ * Judges the visits to the addresses that this node holds. Pure: the time is a parameter.
+ *
+ * | all visitors fail, and real clients | the path is |
+ * |---|---|
+ * | open new connections | fine, because a firewall admits only them |
+ * | are served only on existing connections | unreachable |
+ * | do not arrive for half a minute | unreachable, and dead |
+ *
+ * It stays unreachable until a visitor or a new client gets through.
  */
-import { type Arrival, formatHostPort } from '@flotilla/shared';
+import { type Arrival, formatHostPort, type ProblemSeverity } from '@flotilla/shared';
 import type { Path } from './targets.ts';
 import type { Verdict } from './visitor.ts';
 
 /** Several visits fail in this time. It is longer than the move of an address, and than the restart of a proxy thread. */
 const UNREACHABLE_AFTER_MS = 8_000;
+const DEAD_AFTER_MS = 30_000;
 
 interface Watch {
   path: Path;
   /** By visitor. */
   readonly verdicts: Map<string, Verdict>;
-  /** Since when all visitors have failed and no client has arrived, or null. */
+  /** Since when all visitors have failed, and since when no client has arrived either. Null until then. */
+  failingSinceMs: number | null;
   silentSinceMs: number | null;
   isUnreachable: boolean;
+  isDead: boolean;
 }
 
 export interface HolderOptions {
   /** Tells all visitors to check the path now, or that real clients reach it. */
   readonly tell: (type: 'visit' | 'forget', key: string) => void;
   readonly onReached: (path: Path) => void;
-  readonly isRecorded: (key: string) => boolean;
+  /** The severity with which the cluster has recorded the path as unreachable. */
+  readonly recorded: (key: string) => ProblemSeverity | undefined;
 }
 
 export class Holder {
@@ -44,13 +54,19 @@ export class Holder {
     return [...this.#watches.values()].flatMap(({ path, isUnreachable }) => (isUnreachable ? path : []));
   }
 
+  isDead(key: string): boolean {
+    return this.#watches.get(key)?.isDead === true;
+  }
+
   /** A problem that was recorded before this node got the address lasts until a success is seen. */
   setPaths(paths: readonly Path[]): void {
     const newWatch = (path: Path): Watch => ({
       path,
       verdicts: new Map(),
+      failingSinceMs: null,
       silentSinceMs: null,
-      isUnreachable: this.#options.isRecorded(path.key),
+      isUnreachable: this.#options.recorded(path.key) !== undefined,
+      isDead: this.#options.recorded(path.key) === 'critical',
     });
     this.#watches = new Map(
       paths.map((path) => [path.key, { ...(this.#watches.get(path.key) ?? newWatch(path)), path }]),
@@ -73,6 +89,7 @@ export class Holder {
     const watch = this.#watches.get(formatHostPort({ host: ip, port }));
     if (watch === undefined) return;
     watch.silentSinceMs = null;
+    watch.isDead = false;
     // A firewall that drops all new connections still lets the existing ones work.
     if (!isNewConnection) return;
     this.#reached(watch);
@@ -84,12 +101,17 @@ export class Holder {
     for (const watch of this.#watches.values()) {
       const haveAllFailed = hasVerdict(watch, 'failed') && !hasVerdict(watch, 'reached');
       watch.silentSinceMs = haveAllFailed ? (watch.silentSinceMs ?? nowMs) : null;
-      watch.isUnreachable ||= nowMs - (watch.silentSinceMs ?? nowMs) >= UNREACHABLE_AFTER_MS;
+      watch.failingSinceMs = haveAllFailed ? (watch.failingSinceMs ?? nowMs) : null;
+      watch.isUnreachable ||= nowMs - (watch.failingSinceMs ?? nowMs) >= UNREACHABLE_AFTER_MS;
+      watch.isDead ||= nowMs - (watch.silentSinceMs ?? nowMs) >= DEAD_AFTER_MS;
     }
   }
 
   #reached(watch: Watch): void {
+    watch.failingSinceMs = null;
+    watch.silentSinceMs = null;
     watch.isUnreachable = false;
+    watch.isDead = false;
     this.#options.onReached(watch.path);
   }
 }

@@ -1,7 +1,7 @@
 /**
  * The nodes connect to each other's virtual addresses as visitors do, because only another machine can see that a
  * firewall or the network keeps clients away. No backend gets a request. The holder of an address judges the results.
- * @dependsOn configuration, notifications, steering
+ * @dependsOn locks, notifications, steering
  */
 import type { Feature } from '../../node/feature.ts';
 import { Visits } from './visits.ts';

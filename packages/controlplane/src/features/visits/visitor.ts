@@ -29,8 +29,8 @@ interface Track {
 export interface VisitorOptions {
   readonly visit: (ip: string, port: number) => Promise<VisitResult>;
   readonly onVerdict: (path: HeldPath, verdict: Verdict) => void;
-  /** Whether the cluster has recorded the path as unreachable, which means that it has once worked. */
-  readonly isRecorded: (key: string) => boolean;
+  /** Whether the path has worked before this node started. */
+  readonly hasWorkedBefore: (key: string) => boolean;
   readonly nowMs: () => number;
 }
 
@@ -47,10 +47,14 @@ export class Visitor {
     const tracks = paths.map((path): [string, Track] => {
       const known = this.#tracks.get(path.key);
       if (known?.path.holder === path.holder) return [path.key, Object.assign(known, { path })];
-      const hasWorked = known?.hasWorked ?? this.#options.isRecorded(path.key);
+      const hasWorked = known?.hasWorked ?? this.#options.hasWorkedBefore(path.key);
       return [path.key, { path, hasWorked, verdict: 'unknown', failuresCount: 0, dueMs: 0 }];
     });
     this.#tracks = new Map(tracks);
+  }
+
+  get workedKeys(): string[] {
+    return [...this.#tracks].flatMap(([key, { hasWorked }]) => (hasWorked ? key : []));
   }
 
   isReached(key: string): boolean {

@@ -1,10 +1,13 @@
 /** Tests the rules for visits with a visitor, a holder and a simulated network, and the visits themselves with sockets. */
 import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { TestAuthority } from '@flotilla/raft/testing';
 import type { RoutingSnapshot } from '@flotilla/shared';
-import { freePorts } from '@flotilla/shared/testing';
+import { freePorts, waitFor } from '@flotilla/shared/testing';
 import { expect, it, onTestFinished } from 'vitest';
 import { Avoidance } from './avoidance.ts';
 import { Holder } from './holder.ts';
@@ -12,6 +15,7 @@ import { HostVisits } from './host-visits.ts';
 import { type Path, Targets } from './targets.ts';
 import { visitPort, type VisitResult } from './visit.ts';
 import { Visitor } from './visitor.ts';
+import { WorkedPaths } from './worked-paths.ts';
 
 const PATH: Path = {
   key: '10.0.0.100:80',
@@ -35,12 +39,12 @@ class Network {
       tell: (type, key) =>
         this.#visitors.forEach((visitor) => (type === 'visit' ? visitor.visitSoon(key) : visitor.forget(key))),
       onReached: () => undefined,
-      isRecorded: () => isRecorded,
+      recorded: () => (isRecorded ? 'critical' : undefined),
     });
     this.#visitors = ['n2', 'n3'].map((id) => {
       const visit = () => Promise.resolve((this.visitsCount++, this.results[id] ?? 'silent'));
       const onVerdict = this.#reporterOf(id);
-      return new Visitor({ visit, onVerdict, isRecorded: () => isRecorded, nowMs: () => this.nowMs });
+      return new Visitor({ visit, onVerdict, hasWorkedBefore: () => isRecorded, nowMs: () => this.nowMs });
     });
     this.holder.setPaths(paths);
     for (const visitor of this.#visitors) visitor.setPaths(paths.map((path) => ({ ...path, holder: 'n1' })));
@@ -97,9 +101,20 @@ it('stays quiet after a firewall has begun to admit only a CDN, also when its cl
   expect([await network.wait(30, { isNewConnection: true }), await network.wait(600)]).toEqual([false, false]);
 });
 
-it('waits while existing connections are served, and reports the path once they have ended', async () => {
+it('takes a path for unreachable although existing connections are served, and for dead once they have ended', async () => {
   const network = await closedAfterWorking();
-  expect([await network.wait(60, { isNewConnection: false }), await network.wait(10)]).toEqual([false, true]);
+  expect([await network.wait(60, { isNewConnection: false }), network.holder.isDead(PATH.key)]).toEqual([true, false]);
+  expect([await network.wait(31), network.holder.isDead(PATH.key)]).toEqual([true, true]);
+  expect([await network.wait(1, { isNewConnection: false }), network.holder.isDead(PATH.key)]).toEqual([true, false]);
+});
+
+it('remembers the paths that have worked through a restart', async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'flotilla-visits-'));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const open = () => new WorkedPaths(directory, console as never);
+  expect(open().has(PATH.key)).toBe(false);
+  open().save([PATH.key]);
+  await waitFor('the file', () => open().has(PATH.key));
 });
 
 it('continues a recorded problem after restarts, until a visit succeeds', async () => {
@@ -155,11 +170,12 @@ it('visits only the hosts that have lost their certificate, at the same rate amo
   expect(visits.findings().map(({ subject }) => subject)).toEqual([host]);
 });
 
-it.runIf(process.platform === 'linux').each<[VisitResult, (socket: Socket) => unknown]>([
+it.for<[VisitResult, (socket: Socket) => unknown]>([
   ['reached', (socket) => socket.resume().end()],
   ['denied', (socket) => socket.resetAndDestroy()],
   ['silent', () => undefined],
-])('tells how a server has treated a visit: %s', async (expected, accept) => {
+])('tells how a server has treated a visit: %s', async ([expected, accept], context) => {
+  context.skip(process.platform !== 'linux', 'other systems have only one loopback address');
   const server = createServer({ allowHalfOpen: true }, (socket) => {
     onTestFinished(() => void socket.destroy());
     accept(socket.on('error', () => undefined));

@@ -13,6 +13,7 @@ import { HostVisits } from './host-visits.ts';
 import { type Path, Targets } from './targets.ts';
 import { visitHost, visitPort } from './visit.ts';
 import { type HeldPath, type Verdict, Visitor } from './visitor.ts';
+import { WorkedPaths } from './worked-paths.ts';
 
 /** In a larger cluster, only the first nodes visit, so that the number of links grows in proportion. */
 const VISITORS_COUNT = 4;
@@ -36,6 +37,7 @@ export class Visits {
   readonly #channel: PeerChannel<Message>;
   readonly #linked = new Set<string>();
   readonly #visitor: Visitor;
+  readonly #worked: WorkedPaths;
   readonly #hosts: HostVisits;
   readonly #avoidance = new Avoidance();
   #paths: readonly HeldPath[] = [];
@@ -44,22 +46,23 @@ export class Visits {
   #isVisiting = false;
   #moveDueMs = 0;
 
-  constructor({ peerLinks, publisher }: NodeServices, member: Member) {
+  constructor({ peerLinks, publisher, settings, log }: NodeServices, member: Member) {
     this.#member = member;
     this.#publisher = publisher;
     const nowMs = (): number => performance.now();
     const recorded = (code: ProblemCode, subject: string) => member.host.state.problems.get(problemId(code, subject));
-    const isRecorded = (key: string): boolean => recorded('address-unreachable', key) !== undefined;
+    const severityOf = (key: string) => recorded('address-unreachable', key)?.severity;
+    this.#worked = new WorkedPaths(settings.dataDir, log);
     this.#visitor = new Visitor({
       visit: visitPort,
       onVerdict: ({ holder, key }, verdict) => this.#channel.send(holder, { type: 'verdict', key, verdict }),
-      isRecorded,
+      hasWorkedBefore: (key) => this.#worked.has(key) || severityOf(key) !== undefined,
       nowMs,
     });
     this.holder = new Holder({
       tell: (type, key) => this.#broadcast({ type, key }),
       onReached: ({ key }) => this.#avoidance.remove((path) => path.key === key),
-      isRecorded,
+      recorded: severityOf,
     });
     this.#hosts = new HostVisits({
       targets: this.targets,
@@ -89,6 +92,8 @@ export class Visits {
       this.#visitor.run((holder) => this.#linked.has(holder));
       this.#hosts.run(this.#paths, ({ key }) => this.#visitor.isReached(key) || this.#holds(key));
     }
+    // Until the first routing snapshot, no path is known.
+    if (this.targets.version > 0) this.#worked.save(this.#visitor.workedKeys);
     this.holder.judge(performance.now());
     this.#watchArrivals();
     const { unreachable } = this.holder;
@@ -113,9 +118,18 @@ export class Visits {
   findings(): Finding[] {
     const { nodeId } = this.#member.host;
     const unreachable = this.holder.unreachable.map(({ key }): Finding => {
-      const summary = `Clients cannot connect to ${key}: no other node gets through to ${nodeId}, which holds the address`;
-      const effect = `Check the firewall and the network of ${nodeId}.`;
-      return { code: 'address-unreachable', subject: key, summary, effect, seenOn: [] };
+      const isDead = this.holder.isDead(key);
+      const cause = `no other node gets through to ${nodeId}, which holds the address`;
+      const summary = `${isDead ? 'Clients cannot' : 'New clients may be unable to'} connect to ${key}: ${cause}`;
+      const effect = `Check the firewall of ${nodeId}. If it admits only a CDN, the next connection from there ends this.`;
+      return {
+        code: 'address-unreachable',
+        subject: key,
+        summary,
+        effect,
+        seenOn: [],
+        ...(!isDead && { severity: 'warning' }),
+      };
     });
     const avoided = this.#avoidance.paths.map(({ key }) => key).join(', ');
     const summary = `Other nodes could not connect to ${avoided} on ${nodeId}. Check its firewall; if this stays after the repair, drain and undrain the node`;

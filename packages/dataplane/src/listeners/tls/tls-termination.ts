@@ -198,8 +198,9 @@ export class TlsTermination {
     let serverName = '';
     const failed = (): void => {
       timeout.cancel();
-      const reason = this.#current?.fallback ? 'tls-handshake' : 'tls-not-configured';
-      if (!isCheck) done({ type: 'error', reason, serverName });
+      if (isCheck) return;
+      if (this.#current?.fallback) done({ type: 'error', reason: 'tls-handshake', serverName });
+      else done({ type: 'error', reason: 'tls-not-configured', serverName });
     };
     socket.on('close', failed);
     const onHello = (hello: ClientHello): void => {

@@ -2,7 +2,7 @@
 import type { ReadonlyState } from '../../../state/state.ts';
 
 /** Nodes check their paths at different moments, so a holder gives way only to a difference that has lasted this long. */
-const STABLE_MS = 45_000;
+const STABLE_MS = 15_000;
 
 export const lackingCount = (state: ReadonlyState, id: string): number => state.steerers.get(id)?.lacking?.count ?? 0;
 

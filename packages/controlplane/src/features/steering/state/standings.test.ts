@@ -273,8 +273,8 @@ it('gives an address to a node that lacks files only if no other can hold it', (
 it('takes an address from a holder that lacks files only once the difference has lasted', () => {
   const nodes = new Nodes(1, ['n1', 'n2']);
   nodes.report('n1', { lackingCount: 1 });
-  nodes.wait(30);
+  nodes.wait(10);
   expect(nodes.moves).toEqual([]);
-  nodes.wait(60);
+  nodes.wait(10);
   expect(nodes.heldBy('n2')).toEqual(['a0']);
 });
