@@ -83,7 +83,7 @@ describe.skipIf(!canMakeNetworks())('on three machines', () => {
     await whenAnnounced({
       'a firewall closes a port on the holder of an address': /^n1$/,
       'a firewall closes a port on all nodes': /\.102:80$/,
-      'a firewall begins to admit only a CDN': /\.103\b/,
+      'a firewall begins to admit only a CDN that has visitors': /\.103\b/,
       'another machine has the address': /\.104\/24$/,
       'a node has lost the interface of an address': /^n3$/,
     });

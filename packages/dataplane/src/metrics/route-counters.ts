@@ -15,6 +15,7 @@ import {
   routeSplit,
   targetHash,
 } from '@flotilla/shared';
+import type { TlsIdentity } from '../base/connection.ts';
 import { bucketOf, FINAL_STATUS_MIN } from './duration-buckets.ts';
 
 const { requests: REQUESTS, errors: ERRORS, firstBucket: FIRST_BUCKET } = ROUTE_COUNT;
@@ -42,6 +43,7 @@ export class RouteCounters {
   /** See `RouteCounts`. */
   servedCount = 0;
   servedTargets: number[] = [];
+  securedMs = 0;
   readonly #counts = new Array<number>(ROUTE_COUNTS_LENGTH).fill(0);
   readonly #spec: RouteSpec;
   /** The last pool of the route's split, or null. */
@@ -75,8 +77,10 @@ export class RouteCounters {
     }
   }
 
-  served(target: string): void {
-    if (this.servedCount++ < SERVED_TARGETS_COUNT) this.servedTargets.push(targetHash(target));
+  served(head: { readonly method: string; readonly target: string }, tls: TlsIdentity | null): void {
+    if (this.servedCount++ >= SERVED_TARGETS_COUNT) return;
+    this.servedTargets.push(targetHash(head.method, head.target));
+    this.securedMs = Math.max(this.securedMs, tls?.securedMs ?? 0);
   }
 
   /** Records one of the events that `ROUTE_COUNT` describes. */
@@ -112,6 +116,7 @@ export class RouteCounters {
     this.#counts.fill(0);
     this.servedCount = 0;
     this.servedTargets = [];
+    this.securedMs = 0;
     this.#sumMs = Math.max(0, this.#sumMs - sum / SUM_UNITS_PER_MS);
     this.isListed = false;
   }
@@ -129,12 +134,14 @@ export function takeCounts(
   const counts = new Uint32Array(routes.length * ROUTE_COUNTS_LENGTH);
   const served = routes.map(({ servedCount }) => servedCount);
   const servedTargets = routes.map((route) => route.servedTargets);
+  const securedMs = routes.map((route) => route.securedMs);
   for (const [position, route] of routes.entries()) route.moveTo(counts, position * ROUTE_COUNTS_LENGTH);
   return {
     keys: routes.map(({ id }) => `${listener}/${id}`),
     counts,
     served,
     servedTargets,
+    securedMs,
     names: routes.map(({ name }) => name),
   };
 }

@@ -14,7 +14,7 @@ export function countRequest(
   endWait(exchange);
   counters.request(pool, exchange.status, durationMs);
   if (exchange.filters?.hasReplied === true) counters.note('filtered');
-  else if (outcome === 'success' || outcome === 'redirect') counters.served(exchange.head.target);
+  else if (outcome === 'success' || outcome === 'redirect') counters.served(exchange.head, exchange.client.tls);
   if (exchange.reason !== '' && isBroken(exchange)) counters.note('broken');
   if (outcome === 'success') return;
   if (outcome === 'grpc-client-error') counters.note('rejected');

@@ -34,15 +34,19 @@ export interface Arrival {
 /** A node offers this ALPN protocol when it checks a certificate. The proxy then counts it neither as a client nor as an error. */
 export const VISIT_PROTOCOL = 'flotilla-visit';
 
-const HASHED_MAX_CHARS = 128;
+const HASHED_MAX_CHARS = 200;
 
-/** Identifies the target of a request by its FNV-1a hash. Digits are left out, so that `/item/1` equals `/item/2`. */
-export function targetHash(target: string): number {
+/**
+ * Hashes the shape of a request with FNV-1a, so that `/orders/7f?sig=a` equals `/orders/91?sig=b`. Escapes and other
+ * punctuation stay, because bots provoke errors with them.
+ */
+export function targetHash(method: string, target: string): number {
+  const shape = `${method} ${target.slice(0, HASHED_MAX_CHARS)}`.replace(
+    /(=?)([\w.~-]+)/g,
+    (word, equals: string, name: string) => (equals === '' && !/\d/.test(name) ? word : `${equals}*`),
+  );
   let hash = 0x811c9dc5;
-  for (let at = 0; at < Math.min(target.length, HASHED_MAX_CHARS); at++) {
-    const code = target.charCodeAt(at);
-    if (code < 0x30 || code > 0x39) hash = Math.imul(hash ^ code, 0x01000193);
-  }
+  for (let at = 0; at < shape.length; at++) hash = Math.imul(hash ^ shape.charCodeAt(at), 0x01000193);
   // V8 stores an integer of 30 bits without an allocation.
   return hash >>> 2;
 }

@@ -3,8 +3,8 @@ import { type Finding, findingOf } from '../../node/finding.ts';
 import type { PathReport } from './inspect.ts';
 
 const EVERY_MS = 5_000;
-/** With very many paths, the checks take at most this share of the time. */
-const REST_RATIO = 200;
+/** With very many paths, the checks are rarer. */
+const PER_PATH_MS = 10;
 
 export class Lacks {
   readonly #inspect: () => Promise<PathReport[]>;
@@ -29,15 +29,14 @@ export class Lacks {
 
   /** A deployment removes a socket or directory for a moment, so a running node needs two checks to report one. */
   async check(): Promise<void> {
-    const startMs = performance.now();
-    if (startMs < this.#dueMs) return;
+    if (performance.now() < this.#dueMs) return;
     this.#dueMs = Infinity;
-    const unusable = (await this.#inspect()).filter(({ problem }) => problem !== null);
+    const reports = await this.#inspect();
+    const unusable = reports.filter(({ problem }) => problem !== null);
     this.#confirmed = unusable.filter(
       ({ path, problem }) => problem === 'denied' || (this.#suspects?.has(path) ?? true),
     );
     this.#suspects = new Set(unusable.map(({ path }) => path));
-    const restMs = Math.min((performance.now() - startMs) * REST_RATIO, 6 * EVERY_MS);
-    this.#dueMs = performance.now() + Math.max(EVERY_MS, restMs);
+    this.#dueMs = performance.now() + Math.max(EVERY_MS, reports.length * PER_PATH_MS);
   }
 }

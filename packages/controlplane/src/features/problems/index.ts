@@ -39,7 +39,7 @@ export const problems: Feature = (node) => {
     },
     onFailedHandshake: (handshake) => monitor()?.exchange.traffic.addHandshake(handshake),
     onOpenClients: (clients) => monitor()?.exchange.traffic.addOpen(clients),
-    onRouteCounts: (counts) => monitor()?.exchange.traffic.addCounts(counts, Date.now()),
+    onRouteCounts: (counts) => monitor()?.exchange.traffic.addCounts(counts),
   });
   return {
     attach(member) {

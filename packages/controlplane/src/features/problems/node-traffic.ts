@@ -17,9 +17,11 @@ import {
 } from '@flotilla/shared';
 import type { RouteIndex, SiteRoute } from './route-index.ts';
 import { ServedMemory } from './served-memory.ts';
-import { addFailed, addNames, countClient, emptyTally, HOME_TARGET, type Tally } from './tally.ts';
+import { addFailed, addNames, countClient, emptyTally, type Tally } from './tally.ts';
 
 export const SITES_MAX_COUNT = 1_000;
+/** A failure of the home page is never the fault of the request. */
+const HOME_TARGET = targetHash('GET', '/');
 
 /** By site. */
 export type Tallies = readonly (readonly [site: string, tally: Tally])[];
@@ -38,7 +40,7 @@ export class NodeTraffic {
   }
 
   addFailure(line: AccessRecord): void {
-    const { outcome = '', retried, client, pool = '', bytesOut = 0, target } = line;
+    const { outcome = '', retried, client, pool = '', bytesOut = 0, method = '', target } = line;
     // Scanners request unknown hosts all the time.
     if (retried === true || !isOutcomeName(outcome) || outcome === 'no-route') return;
     const tally = this.#tallyOf(this.#routes().ofFailure(line), true);
@@ -47,7 +49,7 @@ export class NodeTraffic {
     const isHarmless = outcome === 'drain-deadline' || (outcome === 'stream-reset' && bytesOut > 0);
     if (isHarmless || ['none', 'client'].includes(OUTCOMES[outcome].fault)) return void tally.samples++;
     addFailed(tally, clientOf(client), outcome);
-    if (target !== undefined) addNames(tally.failedTargets, targetHash(target));
+    if (target !== undefined) addNames(tally.failedTargets, targetHash(method, target));
     const ofPool = pool === '' ? [] : [problemId('pool-down', pool), problemId('pool-overloaded', pool)];
     const isOwnFault = OUTCOMES[outcome].fault === 'proxy';
     const ofNode = isOwnFault ? (['memory-low', 'node-overloaded', 'node-incomplete'] as const) : [];
@@ -59,7 +61,9 @@ export class NodeTraffic {
     // Scanners send no name or any name, which a route for many hosts accepts although no certificate is meant to have it.
     const isMeant = found?.host === serverName || (fault !== 'name' && (serverName !== '' || fault !== null));
     const isSite = found !== undefined && (found.host !== null || found.pools.length > 0);
-    const tally = isMeant && isSite ? this.#tallyOf(found, true) : undefined;
+    // Only requests can show that a handshake without a known fault works for others.
+    const canBeJudged = fault !== null || found?.isStream === false;
+    const tally = isMeant && isSite && canBeJudged ? this.#tallyOf(found, true) : undefined;
     if (tally === undefined) return;
     if (fault === null) countClient(tally.handshakes, clientOf(client));
     else addFailed(tally, clientOf(client), 'certificate-rejected');
@@ -72,9 +76,9 @@ export class NodeTraffic {
     ]);
   }
 
-  addCounts(report: RouteCounts, nowMs: number): void {
+  addCounts(report: RouteCounts): void {
     const { keys, counts, served = [], servedTargets = [] } = report;
-    this.memory.add(report, nowMs);
+    this.memory.add(report);
     for (const [position, key] of keys.entries()) {
       const read = (name: keyof typeof ROUTE_COUNT): number =>
         counts[position * ROUTE_COUNTS_LENGTH + ROUTE_COUNT[name]] ?? 0;
@@ -123,7 +127,8 @@ export class NodeTraffic {
     if (memories.length === 0) return;
     const tally = this.#tallies.getOrInsertComputed(site, emptyTally);
     const failed = [...tally.failedTargets, ...(this.watched.get(site) ?? [])];
-    tally.lastServedMs = Math.max(...memories.map(({ lastMs }) => lastMs));
+    tally.wasServed = true;
+    tally.securedMs = Math.max(...memories.map(({ securedMs }) => securedMs));
     tally.hasWorked = failed.some(
       (target) => target === HOME_TARGET || memories.some(({ targets }) => targets.has(target)),
     );

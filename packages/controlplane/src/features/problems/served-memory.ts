@@ -5,7 +5,8 @@ const ROUTES_MAX_COUNT = 25_000;
 const TARGETS_MAX_COUNT = 32;
 
 interface Served {
-  lastMs: number;
+  /** The time of the latest TLS handshake after which a request was served, or 0. */
+  securedMs: number;
   /** The oldest come first. */
   readonly targets: Set<number>;
 }
@@ -20,11 +21,14 @@ export class ServedMemory {
     return this.#routes.get(key);
   }
 
-  add({ keys, servedTargets = [] }: RouteCounts, nowMs: number): void {
+  add({ keys, servedTargets = [], securedMs = [] }: RouteCounts): void {
     for (const [position, targets] of servedTargets.entries()) {
       if (targets.length === 0) continue;
-      const served = this.#routes.getOrInsertComputed(keys[position] ?? '', () => ({ lastMs: 0, targets: new Set() }));
-      served.lastMs = nowMs;
+      const served = this.#routes.getOrInsertComputed(keys[position] ?? '', () => ({
+        securedMs: 0,
+        targets: new Set(),
+      }));
+      served.securedMs = Math.max(served.securedMs, securedMs[position] ?? 0);
       for (const target of targets) served.targets.add(target);
       dropOldest(served.targets, TARGETS_MAX_COUNT);
     }

@@ -3,7 +3,7 @@ import { rounds } from '@flotilla/shared/testing';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { SiteAccount } from './site-account.ts';
-import { addFailed, countClient, emptyTally, HOME_TARGET, type Reason, SLICE_MS, type Tally } from './tally.ts';
+import { addFailed, countClient, emptyTally, type Reason, SLICE_MS, type Tally } from './tally.ts';
 
 /** The traffic of one slice. */
 interface Traffic {
@@ -54,9 +54,9 @@ function play(slices: readonly Traffic[]): string {
 const ONE_CLIENT = { bad: 50, clients: 1 };
 const [PAGE, ODD_TARGET, ROBOTS] = [1, 2, 3];
 /** These are for a site that has been served. */
-const PAGE_FAILS = { lastServedMs: 1, failedTargets: [PAGE], hasWorked: true };
-const ODD_FAILS = { lastServedMs: 1, failedTargets: [ODD_TARGET] };
-const NEW_TLS = { lastServedMs: 1, tlsChangedMs: 2 };
+const PAGE_FAILS = { wasServed: true, failedTargets: [PAGE], hasWorked: true };
+const ODD_FAILS = { wasServed: true, failedTargets: [ODD_TARGET] };
+const NEW_TLS = { securedMs: 1, tlsChangedMs: 2 };
 const success = (...servedTargets: number[]): Traffic => ({ good: servedTargets.length, more: { servedTargets } });
 
 it.each<[string, Traffic[], RegExp]>([
@@ -77,6 +77,7 @@ it.each<[string, Traffic[], RegExp]>([
   ['clients give up on a site that hangs', times(6, { bad: 20, reason: 'client-gave-up' }), /^\.\.F+$/],
   ['a flood elsewhere takes all samples', times(9, { bad: 20, sampled: 0 }), /^\.{5}F+$/],
   ['all clients reject a new certificate', times(6, { handshakes: 10, more: NEW_TLS }), /^\.\.F+$/],
+  ['only a kept connection is still served', times(6, { good: 1, handshakes: 10, more: NEW_TLS }), /^\.\.F+$/],
   ['a few clients reject it', times(9, { handshakes: 2, more: NEW_TLS }), /^\.{4}F+$/],
   ['a CDN with one address rejects it', times(9, { handshakes: 10, clients: 1, more: NEW_TLS }), /^\.{5}F+$/],
   [
@@ -114,10 +115,9 @@ it.each<[string, Traffic[]]>([
     times(20, { ...ONE_CLIENT, good: 1, more: { ...PAGE_FAILS, servedTargets: [PAGE] } }),
   ],
   ['two scanners come to a service that was scaled to zero', times(2, { bad: 1, reason: 'no-backend' }, {}, {})],
-  ['many handshakes fail while visitors are served', times(20, { good: 1, handshakes: 100, more: NEW_TLS })],
   [
     'old clients reject a certificate that has worked',
-    times(20, { handshakes: 100, more: { ...NEW_TLS, lastServedMs: 3 } }),
+    times(20, { handshakes: 100, more: { ...NEW_TLS, securedMs: 3 } }),
   ],
   ['two monitors check the new certificate of an idle site', times(20, { handshakes: 2, more: NEW_TLS }, {}, {})],
 ])('reports nothing if %s', (_, slices) => {
@@ -139,16 +139,16 @@ it.each<[string, Traffic[], RegExp]>([
 
 it.each<[string, Traffic, RegExp]>([
   ['the page that failed', success(PAGE), /^F*\.+$/],
-  ['the home page', success(HOME_TARGET), /^F*\.+$/],
-  ['many other pages', success(11, 12, 13, 14, 15), /^F*\.+$/],
+  ['many other pages', { ...success(11, 12, 13, 14, 15), good: 100 }, /^F*\.+$/],
+  ['the assets that a crawler fetches', success(11, 12, 13, 14, 15), /^F+$/],
   ['a file that a monitor requests', success(ROBOTS), /^F+$/],
 ])('decides whether a success of %s shows a recovery', (_, after, expected) => {
   expect(play([...times(4, { bad: 50, more: PAGE_FAILS }), ...times(20, after)]).slice(4)).toMatch(expected);
 });
 
 it('takes no success for a recovery that also occurred during the outage', () => {
-  const outage = times(4, { bad: 50, good: 1, more: { ...PAGE_FAILS, servedTargets: [HOME_TARGET] } });
-  expect(play([...outage, ...times(20, success(HOME_TARGET))])).toMatch(/^\.\.F+$/);
+  const outage = times(4, { bad: 50, good: 1, more: { ...PAGE_FAILS, servedTargets: [11, 12, 13, 14, 15] } });
+  expect(play([...outage, ...times(20, { ...success(11, 12, 13, 14, 15), good: 100 })])).toMatch(/^\.\.F+$/);
 });
 
 it('never ends a problem unless a request has succeeded since it began', () => {

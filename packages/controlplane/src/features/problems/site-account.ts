@@ -31,7 +31,7 @@ const STRANDED_COUNT = 6;
 /** More clients than this are not all bots. */
 const FEW_CLIENTS_COUNT = 4;
 /**
- * Handshakes without a known fault count only if nothing has been served since the TLS settings changed, and if they are
+ * Handshakes without a known fault count only if no new connection has been served since the TLS settings changed, and if they are
  * more frequent than those of monitors.
  */
 const HANDSHAKES = { failuresCount: 6, slicesCount: 6 };
@@ -112,7 +112,7 @@ export class SiteAccount {
   closeSlice(endMs: number): void {
     const tally = this.#open;
     this.#open = emptyTally();
-    const isUntried = tally.answered === 0 && tally.tlsChangedMs > tally.lastServedMs;
+    const isUntried = tally.tlsChangedMs > tally.securedMs;
     this.#handshakesCounts = [...this.#handshakesCounts, isUntried ? totalOf(tally.handshakes) : 0].slice(
       -HANDSHAKES.slicesCount,
     );
@@ -285,11 +285,11 @@ class Judge {
   }
 }
 
-function mayBeProvoked({ hasWorked, lastServedMs, failedTargets, clients }: Tally, reason: Reason | null): boolean {
+function mayBeProvoked({ hasWorked, wasServed, failedTargets, clients }: Tally, reason: Reason | null): boolean {
   // No request can cause a failure that occurs before a backend has read it.
   const hasReachedBackend =
     reason !== null && isOutcomeName(reason) && ['head', 'body', 'done'].includes(OUTCOMES[reason].phase);
-  const isOdd = failedTargets.length > 0 && lastServedMs > 0 && !hasWorked;
+  const isOdd = failedTargets.length > 0 && wasServed && !hasWorked;
   return hasReachedBackend && isOdd && Object.keys(clients).length <= FEW_CLIENTS_COUNT;
 }
 

@@ -68,18 +68,15 @@ function serve(node: NodeTraffic, route: number, count: number, target = '/'): v
   counts[ROUTE_COUNT.requests] = count;
   counts[ROUTE_COUNT.redirects] = route === REDIRECT ? count : 0;
   const keys = [`web/${routeId(listeners[0]!.routes[route]!)}`];
-  node.addCounts(
-    {
-      keys,
-      counts,
-      served: [count],
-      servedTargets: [count > 0 ? [targetHash(target)] : []],
-      names: [''],
-      listeners: {},
-      revision: 1,
-    },
-    1,
-  );
+  node.addCounts({
+    keys,
+    counts,
+    served: [count],
+    servedTargets: [count > 0 ? [targetHash('GET', target)] : []],
+    names: [''],
+    listeners: {},
+    revision: 1,
+  });
 }
 
 const request = (host: string, pool: string, outcome = 'server-error') => ({
@@ -148,11 +145,12 @@ it('counts what the other nodes serve, but not their redirects from plain HTTP',
 });
 
 it.each([
-  ['/item/2', 1],
-  ['/item/%00', 0],
+  ['/item/c9f0-4b?sig=other', 1],
+  ['/item/1?sig=%00', 0],
+  ['/other/1?sig=first', 0],
 ])('asks the other nodes whether the failing target %s has worked', (target, expectedCount) => {
   const cluster = new Cluster();
-  cluster.play(5, () => serve(cluster.n2, SHOP, 1, '/item/1'));
+  cluster.play(5, () => serve(cluster.n2, SHOP, 1, '/item/1?sig=first'));
   expect(cluster.play(60, () => cluster.n1.addFailure({ ...request('shop.test', 'a'), target }))).toHaveLength(
     expectedCount,
   );

@@ -82,5 +82,5 @@ function silenceOf({ lastFailureMs, lastRequestMs }: SiteAccount, nowMs: number)
   if (nowMs - lastFailureMs < CALM_MS) return null;
   return lastRequestMs > lastFailureMs
     ? 'What has failed has not been requested successfully since, so it may still be broken.'
-    : 'It has had no visitor since the last failure, so it may still be broken. Load it to check.';
+    : 'It has had no visitor since the last failure, so it may still be broken. Repeat a failed request to check.';
 }

@@ -4,13 +4,12 @@
  * The numbers of requests and failures are exact. The outcomes and clients of the failures are a sample, because the
  * proxy threads report only a limited number of them.
  */
-import { type OutcomeName, targetHash } from '@flotilla/shared';
+import type { OutcomeName } from '@flotilla/shared';
 
 export const SLICE_MS = 5_000;
 /** A client with most of the failures is among the first. */
 const CLIENTS_MAX_COUNT = 16;
 const NAMES_MAX_COUNT = 16;
-export const HOME_TARGET = targetHash('/');
 
 /** An outcome, or a handshake that failed with or without a known fault of the certificate. */
 export type Reason = OutcomeName | 'certificate-rejected' | 'handshake-failed';
@@ -34,8 +33,10 @@ export interface Tally {
   readonly servedTargets: number[];
   /** Whether a target that fails has been served before. A bot provokes errors with targets that never were. */
   hasWorked: boolean;
-  /** When the site was last served, or 0 if no node remembers that. */
-  lastServedMs: number;
+  /** Whether any node remembers serving the site. */
+  wasServed: boolean;
+  /** The time of the latest handshake after which a request was served, or 0. */
+  securedMs: number;
   /** The failed handshakes without a known fault, by client. Scanners and monitors cause them too. */
   readonly handshakes: Counts;
   /** When the certificate or the settings of those handshakes last changed, or 0. */
@@ -61,7 +62,8 @@ export const emptyTally = (): Tally => ({
   failedTargets: [],
   servedTargets: [],
   hasWorked: false,
-  lastServedMs: 0,
+  wasServed: false,
+  securedMs: 0,
   handshakes: {},
   tlsChangedMs: 0,
   strandedClients: [],
@@ -94,8 +96,8 @@ export function addFailed(tally: Tally, client: string, reason: Reason, count = 
 
 export function addTally(sum: Tally, other: Tally): void {
   for (const field of ['answered', 'served', 'failures', 'doubtful', 'samples'] as const) sum[field] += other[field];
-  for (const field of ['lastServedMs', 'tlsChangedMs'] as const) sum[field] = Math.max(sum[field], other[field]);
-  sum.hasWorked ||= other.hasWorked;
+  for (const field of ['securedMs', 'tlsChangedMs'] as const) sum[field] = Math.max(sum[field], other[field]);
+  for (const field of ['hasWorked', 'wasServed'] as const) sum[field] ||= other[field];
   for (const field of ['failedTargets', 'servedTargets'] as const) addNames(sum[field], ...other[field]);
   const reasons: Counts = sum.reasons;
   for (const [reason, count] of Object.entries(other.reasons)) reasons[reason] = (reasons[reason] ?? 0) + count;

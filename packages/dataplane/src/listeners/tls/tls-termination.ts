@@ -300,6 +300,7 @@ function identityOf({ alpn, protocol, cipher, clientCertificate }: Secured, serv
     alpn,
     protocol,
     cipher,
+    securedMs: Date.now(),
     clientSubject: clientCertificate?.subject ?? '',
     clientFingerprint,
     clientCertificate,
