@@ -49,8 +49,8 @@ export interface TlsIdentity {
   readonly alpn: string;
   readonly protocol: string;
   readonly cipher: string;
-  /** The Unix time of the handshake. */
-  readonly securedMs?: number;
+  /** See `FailedHandshake.offer`. */
+  readonly offer?: number;
   /** The subject of the verified client certificate, or '' if there is none. */
   readonly clientSubject: string;
   /** SHA-256 of the DER-encoded client certificate in lower-case hex, or '' if there is none. */

@@ -43,7 +43,7 @@ export class RouteCounters {
   /** See `RouteCounts`. */
   servedCount = 0;
   servedTargets: number[] = [];
-  securedMs = 0;
+  acceptedOffers: number[] = [];
   readonly #counts = new Array<number>(ROUTE_COUNTS_LENGTH).fill(0);
   readonly #spec: RouteSpec;
   /** The last pool of the route's split, or null. */
@@ -80,7 +80,7 @@ export class RouteCounters {
   served(head: { readonly method: string; readonly target: string }, tls: TlsIdentity | null): void {
     if (this.servedCount++ >= SERVED_TARGETS_COUNT) return;
     this.servedTargets.push(targetHash(head.method, head.target));
-    this.securedMs = Math.max(this.securedMs, tls?.securedMs ?? 0);
+    if (tls?.offer !== undefined && !this.acceptedOffers.includes(tls.offer)) this.acceptedOffers.push(tls.offer);
   }
 
   /** Records one of the events that `ROUTE_COUNT` describes. */
@@ -116,7 +116,7 @@ export class RouteCounters {
     this.#counts.fill(0);
     this.servedCount = 0;
     this.servedTargets = [];
-    this.securedMs = 0;
+    this.acceptedOffers = [];
     this.#sumMs = Math.max(0, this.#sumMs - sum / SUM_UNITS_PER_MS);
     this.isListed = false;
   }
@@ -134,14 +134,14 @@ export function takeCounts(
   const counts = new Uint32Array(routes.length * ROUTE_COUNTS_LENGTH);
   const served = routes.map(({ servedCount }) => servedCount);
   const servedTargets = routes.map((route) => route.servedTargets);
-  const securedMs = routes.map((route) => route.securedMs);
+  const acceptedOffers = routes.map((route) => route.acceptedOffers);
   for (const [position, route] of routes.entries()) route.moveTo(counts, position * ROUTE_COUNTS_LENGTH);
   return {
     keys: routes.map(({ id }) => `${listener}/${id}`),
     counts,
     served,
     servedTargets,
-    securedMs,
+    acceptedOffers,
     names: routes.map(({ name }) => name),
   };
 }

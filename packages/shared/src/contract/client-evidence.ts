@@ -11,6 +11,8 @@ export interface FailedHandshake {
   readonly client: string;
   /** The name of the certificate that the client got, or ''. */
   readonly certificate: string;
+  /** Identifies the certificate and the settings that the client was offered, alike on all nodes. 0 if it got none. */
+  readonly offer: number;
   /** Null if the proxy sees nothing wrong with the certificate. */
   readonly fault: CertificateFault | null;
 }

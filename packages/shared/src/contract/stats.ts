@@ -140,8 +140,8 @@ export interface RouteCounts {
   readonly served?: readonly number[];
   /** For each key, the `targetHash` of the first few of those. */
   readonly servedTargets?: readonly (readonly number[])[];
-  /** For each key, the Unix time of the latest TLS handshake among those first few, or 0. */
-  readonly securedMs?: readonly number[];
+  /** For each key, the distinct `FailedHandshake.offer` of the TLS connections of those first few. */
+  readonly acceptedOffers?: readonly (readonly number[])[];
   /** The name of the route of each key, or ''. */
   readonly names: readonly string[];
   readonly listeners: Readonly<Record<string, ListenerCounts>>;

@@ -27,11 +27,11 @@ const HOME_TARGET = targetHash('GET', '/');
 export type Tallies = readonly (readonly [site: string, tally: Tally])[];
 
 export class NodeTraffic {
-  readonly memory = new ServedMemory();
   /** The sites that have an account, for which successes count as well, each with the targets that have failed. */
   watched: ReadonlyMap<string, readonly number[]> = new Map();
   readonly #nodeId: string;
   readonly #routes: () => RouteIndex;
+  readonly #memory = new ServedMemory();
   readonly #tallies = new Map<string, Tally>();
 
   constructor(nodeId: string, routes: () => RouteIndex) {
@@ -56,7 +56,7 @@ export class NodeTraffic {
     this.#blame(tally, [...ofPool, ...ofNode.map((code) => problemId(code, this.#nodeId))]);
   }
 
-  addHandshake({ listener, serverName, client, certificate, fault }: FailedHandshake): void {
+  addHandshake({ listener, serverName, client, certificate, offer, fault }: FailedHandshake): void {
     const found = this.#routes().ofServerName(listener, serverName);
     // Scanners send no name or any name, which a route for many hosts accepts although no certificate is meant to have it.
     const isMeant = found?.host === serverName || (fault !== 'name' && (serverName !== '' || fault !== null));
@@ -67,8 +67,7 @@ export class NodeTraffic {
     if (tally === undefined) return;
     if (fault === null) countClient(tally.handshakes, clientOf(client));
     else addFailed(tally, clientOf(client), 'certificate-rejected');
-    const certificates = [certificate, this.#routes().clientCaOf(listener) ?? ''];
-    tally.tlsChangedMs = Math.max(tally.tlsChangedMs, this.memory.tlsChangedMs(listener, certificates));
+    if (fault === null) addNames(tally.failedOffers, offer);
     const codes = fault === 'date' ? (['certificate-expiring', 'certificate-order-failed'] as const) : [];
     this.#blame(tally, [
       ...codes.map((code) => problemId(code, certificate)),
@@ -78,7 +77,7 @@ export class NodeTraffic {
 
   addCounts(report: RouteCounts): void {
     const { keys, counts, served = [], servedTargets = [] } = report;
-    this.memory.add(report);
+    this.#memory.add(report);
     for (const [position, key] of keys.entries()) {
       const read = (name: keyof typeof ROUTE_COUNT): number =>
         counts[position * ROUTE_COUNTS_LENGTH + ROUTE_COUNT[name]] ?? 0;
@@ -123,12 +122,12 @@ export class NodeTraffic {
     const routes = this.#routes()
       .routesOf(site)
       .filter(({ isPlainAndLocal }) => !isPlainAndLocal);
-    const memories = routes.flatMap(({ key }) => this.memory.of(key) ?? []);
+    const memories = routes.flatMap(({ key }) => this.#memory.of(key) ?? []);
     if (memories.length === 0) return;
     const tally = this.#tallies.getOrInsertComputed(site, emptyTally);
     const failed = [...tally.failedTargets, ...(this.watched.get(site) ?? [])];
     tally.wasServed = true;
-    tally.securedMs = Math.max(...memories.map(({ securedMs }) => securedMs));
+    addNames(tally.acceptedOffers, ...memories.flatMap(({ offers }) => [...offers].toReversed()));
     tally.hasWorked = failed.some(
       (target) => target === HOME_TARGET || memories.some(({ targets }) => targets.has(target)),
     );

@@ -111,19 +111,13 @@ export class ProblemMonitor {
   }
 
   onChange(changes: Changes): void {
-    const { config, members, drains, notices, items } = changes;
-    // The entries that a starting node replays are no recent changes.
-    if (config && this.#member.tasks.caughtUp)
-      for (const name of items.certificates) this.exchange.traffic.memory.noteCertificate(name, Date.now());
+    const { config, members, drains, notices } = changes;
     if (this.#pools.note(changes)) this.#ofPools.invalidate();
     if (config || members.length + drains.length > 0 || notices.leases !== undefined) this.#ofFeatures.invalidate();
   }
 
   onRouting({ listeners }: RoutingSnapshot, removed?: RemovedNames): void {
     if (removed !== undefined && listeners.length + removed.listeners.length === 0) return;
-    const { memory } = this.exchange.traffic;
-    for (const { name, tls } of listeners) memory.noteListener(name, tls, Date.now());
-    for (const name of removed?.listeners ?? []) memory.noteListener(name, null, Date.now());
     this.#routes = null;
     this.#ofPools.invalidate();
   }

@@ -56,10 +56,6 @@ export class RouteIndex {
     return [...ofHost, ...(this.#indexOf(site)?.byHost.get(null) ?? [])];
   }
 
-  clientCaOf(listener: string): string | null {
-    return this.#specs.get(listener)?.tls?.clientCa ?? null;
-  }
-
   ofKey(key: string): SiteRoute | undefined {
     return this.#indexOf(key.slice(0, key.indexOf('/')))?.byKey.get(key);
   }

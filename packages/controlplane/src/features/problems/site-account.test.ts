@@ -56,7 +56,7 @@ const [PAGE, ODD_TARGET, ROBOTS] = [1, 2, 3];
 /** These are for a site that has been served. */
 const PAGE_FAILS = { wasServed: true, failedTargets: [PAGE], hasWorked: true };
 const ODD_FAILS = { wasServed: true, failedTargets: [ODD_TARGET] };
-const NEW_TLS = { securedMs: 1, tlsChangedMs: 2 };
+const NEW_TLS = { acceptedOffers: [1], failedOffers: [2] };
 const success = (...servedTargets: number[]): Traffic => ({ good: servedTargets.length, more: { servedTargets } });
 
 it.each<[string, Traffic[], RegExp]>([
@@ -117,7 +117,7 @@ it.each<[string, Traffic[]]>([
   ['two scanners come to a service that was scaled to zero', times(2, { bad: 1, reason: 'no-backend' }, {}, {})],
   [
     'old clients reject a certificate that has worked',
-    times(20, { handshakes: 100, more: { ...NEW_TLS, securedMs: 3 } }),
+    times(20, { handshakes: 100, more: { ...NEW_TLS, acceptedOffers: [1, 2] } }),
   ],
   ['two monitors check the new certificate of an idle site', times(20, { handshakes: 2, more: NEW_TLS }, {}, {})],
 ])('reports nothing if %s', (_, slices) => {

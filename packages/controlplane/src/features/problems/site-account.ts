@@ -31,8 +31,8 @@ const STRANDED_COUNT = 6;
 /** More clients than this are not all bots. */
 const FEW_CLIENTS_COUNT = 4;
 /**
- * Handshakes without a known fault count only if no new connection has been served since the TLS settings changed, and if they are
- * more frequent than those of monitors.
+ * Handshakes without a known fault count only if no client has accepted the same certificate and settings, and if they
+ * are more frequent than those of monitors.
  */
 const HANDSHAKES = { failuresCount: 6, slicesCount: 6 };
 /** Clients leave long polls all the time, so those that give up count only once this share of the requests fails. */
@@ -112,7 +112,7 @@ export class SiteAccount {
   closeSlice(endMs: number): void {
     const tally = this.#open;
     this.#open = emptyTally();
-    const isUntried = tally.tlsChangedMs > tally.securedMs;
+    const isUntried = tally.failedOffers.some((offer) => !tally.acceptedOffers.includes(offer));
     this.#handshakesCounts = [...this.#handshakesCounts, isUntried ? totalOf(tally.handshakes) : 0].slice(
       -HANDSHAKES.slicesCount,
     );

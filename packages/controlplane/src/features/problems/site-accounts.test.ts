@@ -126,7 +126,15 @@ it.each<[Partial<FailedHandshake>, string[]]>([
   [{ serverName: 'shop.test', fault: null }, []],
 ])('attributes the failed handshakes of one client with %j', (fields, expected) => {
   const cluster = new Cluster();
-  const handshake = { listener: 'web', serverName: '', client: '10.0.0.9', certificate: 'c', fault: null, ...fields };
+  const handshake = {
+    listener: 'web',
+    serverName: '',
+    client: '10.0.0.9',
+    certificate: 'c',
+    offer: 1,
+    fault: null,
+    ...fields,
+  };
   expect(cluster.play(40, () => cluster.n1.addHandshake(handshake)).map(({ subject }) => subject)).toEqual(expected);
 });
 

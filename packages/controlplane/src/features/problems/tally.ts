@@ -35,12 +35,11 @@ export interface Tally {
   hasWorked: boolean;
   /** Whether any node remembers serving the site. */
   wasServed: boolean;
-  /** The time of the latest handshake after which a request was served, or 0. */
-  securedMs: number;
   /** The failed handshakes without a known fault, by client. Scanners and monitors cause them too. */
   readonly handshakes: Counts;
-  /** When the certificate or the settings of those handshakes last changed, or 0. */
-  tlsChangedMs: number;
+  /** What those handshakes have offered, and the offers that clients of the site have ever accepted. */
+  readonly failedOffers: number[];
+  readonly acceptedOffers: number[];
   /** Some clients that found no backend in their pool. */
   readonly strandedClients: string[];
   /** Some clients whose connection works and is still open. */
@@ -63,9 +62,9 @@ export const emptyTally = (): Tally => ({
   servedTargets: [],
   hasWorked: false,
   wasServed: false,
-  securedMs: 0,
   handshakes: {},
-  tlsChangedMs: 0,
+  failedOffers: [],
+  acceptedOffers: [],
   strandedClients: [],
   openClients: [],
   causeIds: [],
@@ -96,9 +95,9 @@ export function addFailed(tally: Tally, client: string, reason: Reason, count = 
 
 export function addTally(sum: Tally, other: Tally): void {
   for (const field of ['answered', 'served', 'failures', 'doubtful', 'samples'] as const) sum[field] += other[field];
-  for (const field of ['securedMs', 'tlsChangedMs'] as const) sum[field] = Math.max(sum[field], other[field]);
   for (const field of ['hasWorked', 'wasServed'] as const) sum[field] ||= other[field];
-  for (const field of ['failedTargets', 'servedTargets'] as const) addNames(sum[field], ...other[field]);
+  for (const field of ['failedTargets', 'servedTargets', 'failedOffers', 'acceptedOffers'] as const)
+    addNames(sum[field], ...other[field]);
   const reasons: Counts = sum.reasons;
   for (const [reason, count] of Object.entries(other.reasons)) reasons[reason] = (reasons[reason] ?? 0) + count;
   for (const field of ['clients', 'handshakes'] as const)

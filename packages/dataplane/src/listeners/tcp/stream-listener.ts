@@ -228,7 +228,7 @@ export class StreamListener implements ListenerHandle {
     if (this.#wasLeftUnused(tracked)) {
       this.stats.unused++;
       if (this.#environment.context.timers.nowMs - tracked.startedMs < REJECTED_WITHIN_MS)
-        this.#reportHandshake(tracked, tracked.accepted?.tls?.serverName ?? '');
+        this.#reportHandshake(tracked, tracked.accepted?.tls ?? {});
     }
     tracked.age?.cancel();
     if (tracked.hasSlot) admission.leaveListener(this.name);
@@ -244,10 +244,11 @@ export class StreamListener implements ListenerHandle {
     return !this.closing() && this.#access.admits(clientIp) && !this.#isBlocked(clientIp);
   }
 
-  #reportHandshake({ clientIp }: Tracked, serverName: string): void {
+  #reportHandshake({ clientIp }: Tracked, { serverName = '', offer = 0 }: Partial<TlsIdentity>): void {
     const describe = () => ({
       listener: this.name,
       serverName,
+      offer,
       client: clientIp ?? '',
       ...this.#tls.inspect(serverName),
     });
@@ -302,7 +303,7 @@ export class StreamListener implements ListenerHandle {
     this.#tls.handshake(socket, hostCa, (result) => {
       if (result.type === 'done')
         return this.#start(tracked, { socket: result.socket, endpoints, tls: result.identity });
-      this.#reportHandshake(tracked, result.serverName);
+      this.#reportHandshake(tracked, result);
       this.#reject(socket, result.reason);
     });
   }
