@@ -110,7 +110,7 @@ groups:
       - alert: FlotillaClientsFailing
         expr: |
           max by (job) (
-            flotilla_problems{severity="critical", code=~"site-failing|pool-overloaded|node-overloaded|memory-low"}
+            flotilla_problems{severity="critical", code=~"site-failing|address-(unreachable|conflict)|(pool|node)-overloaded|memory-low"}
           ) > 0
         for: 1m
         labels: { severity: critical }

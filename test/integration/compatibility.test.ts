@@ -21,6 +21,8 @@ const UNCHECKED_ROUTES = [
   // Only other nodes can call these. The type checker covers them.
   'POST /v1/members',
   'POST /v1/steering/leave',
+  // This needs a waiting message or a heartbeat: see incidents.test.ts.
+  'POST /v1/notifications/relay',
   // These succeed only in a cluster from `init`, or with a CA: see production.test.ts and acme.test.ts.
   'POST /v1/join-tokens',
   'POST /v1/enrollments',

@@ -255,5 +255,9 @@ it('announces each incident of a site as the manual says, and wakes nobody for a
   await sleep(QUIET_MS);
   expect(differences(SITUATIONS, announced)).toEqual([]);
   expect(heartbeatsCount).toBe(1);
+  expect(await cluster.request('POST', '/v1/notifications/relay', { urlSecret: 'alive', id: '' })).toEqual({
+    error: null,
+  });
+  expect(heartbeatsCount).toBe(2);
   expect(announced.find(({ id }) => id === 'site-failing:errors.test')?.summary).toMatch(/seen on n1, n2, n3/);
 });

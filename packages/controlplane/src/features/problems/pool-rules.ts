@@ -27,7 +27,7 @@ export function isUnusual({ backends, verdicts }: ReadonlyState, key: string): b
 
 /** Who gets the pool. */
 export interface PoolClients {
-  readonly sites: ReadonlySet<string>;
+  readonly hosts: ReadonlySet<string | null>;
   /** True if the nodes see it when clients fail. The pool is then critical only once they do. */
   readonly isObserved: boolean;
 }
@@ -59,10 +59,10 @@ export function poolFindings(
 }
 
 /** The pools of providers have generated names, so the host comes first. */
-function titleOf(name: string, { sites }: PoolClients): string {
-  const [first] = sites;
-  if (first === undefined) return `pool ${name}`;
-  return `${first}${sites.size > 1 ? ` and ${sites.size - 1} more` : ''} in pool ${name}`;
+function titleOf(name: string, { hosts }: PoolClients): string {
+  const [first] = hosts;
+  if (first === undefined || hosts.has(null)) return `pool ${name}`;
+  return `${first}${hosts.size > 1 ? ` and ${hosts.size - 1} more` : ''} in pool ${name}`;
 }
 
 function poolDown(state: ReadonlyState, pool: PoolRow, backends: readonly Backend[], title: string): Finding {

@@ -64,7 +64,7 @@ export class PoolWatch {
       if (row === undefined || (use === undefined && !inDns.has(name))) return [];
       // Clients that DNS sends to a backend never pass a node.
       const clients = {
-        sites: use?.sites ?? new Set<string>(),
+        hosts: use?.hosts ?? new Set<string>(),
         isObserved: use?.isObserved === true && !inDns.has(name),
       };
       return poolFindings(state, row, clients, local);

@@ -25,7 +25,8 @@ export interface SiteRoute {
 }
 
 export interface PoolUse {
-  readonly sites: Set<string>;
+  /** Null stands for a route that is for all hosts. */
+  readonly hosts: Set<string | null>;
   /** False if the kernel forwards clients to it, whose failures no proxy thread sees. */
   isObserved: boolean;
 }
@@ -92,9 +93,8 @@ function poolUses(listeners: readonly ListenerSpec[]): Map<string, PoolUse> {
   for (const spec of listeners.filter(({ filters }) => !isInMaintenance(filters)))
     for (const route of spec.routes.filter(({ filters }) => !isInMaintenance(filters)))
       for (const pool of poolsOf({ filters: spec.filters ?? [], routes: [route] })) {
-        const use = uses.getOrInsertComputed(pool, () => ({ sites: new Set(), isObserved: true }));
-        const host = hostOf(route);
-        if (host !== null) use.sites.add(host);
+        const use = uses.getOrInsertComputed(pool, () => ({ hosts: new Set(), isObserved: true }));
+        use.hosts.add(hostOf(route));
         use.isObserved &&= spec.engine === 'proxy';
       }
   return uses;
