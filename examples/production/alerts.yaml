@@ -115,7 +115,7 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: A site is failing, or clients are refused because of an overload
+          summary: A site or address is failing, or clients are refused because of an overload
           description: '`flotilla problems` names it, and the command to type next (docs/problems.md).'
 
       # Every node reports the count of the whole cluster. increase() would also fire for a node that is catching up.
