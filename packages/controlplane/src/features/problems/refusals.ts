@@ -43,7 +43,7 @@ export class Refusals {
     series.lastMs = nowMs;
   }
 
-  /** A single client that is refused may be the one that causes the overload, so that is only a warning. */
+  /** A pool's queue refuses its heaviest client first, so one client alone is only a warning. A node refuses whoever comes. */
   findings(nowMs: number): Finding[] {
     for (const [id, { lastMs }] of this.#series) if (nowMs - lastMs > OVERLOAD.pauseMs) this.#series.delete(id);
     return [...this.#series.values()]
@@ -51,7 +51,7 @@ export class Refusals {
         ({ finding, count, lastMs }) => count >= OVERLOAD.refusalsCount && lastMs - finding.sinceMs >= OVERLOAD.spanMs,
       )
       .map(({ finding, firstClient, hasOtherClients }) =>
-        hasOtherClients
+        hasOtherClients || finding.code === 'node-overloaded'
           ? { ...finding, severity: 'critical', effect: 'Some clients are refused.' }
           : { ...finding, severity: 'warning', effect: `Only the client ${firstClient} is refused.` },
       );

@@ -204,7 +204,7 @@ it('forgets a site that is removed', () => {
 it.each([
   ['queue-full', 1, 'warning pool-overloaded:b'],
   ['queue-full', 2, 'critical pool-overloaded:b'],
-  ['max-connections', 2, 'critical node-overloaded:n1'],
+  ['max-connections', 1, 'critical node-overloaded:n1'],
 ])('reports refusals with %s for %i clients as %s', (outcome, clientsCount, expected) => {
   const refusals = new Refusals('n1');
   for (let second = 0; second < 10; second++)
