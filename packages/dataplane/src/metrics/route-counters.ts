@@ -15,7 +15,6 @@ import {
   routeSplit,
   targetHash,
 } from '@flotilla/shared';
-import type { TlsIdentity } from '../base/connection.ts';
 import { bucketOf, FINAL_STATUS_MIN } from './duration-buckets.ts';
 
 const { requests: REQUESTS, errors: ERRORS, firstBucket: FIRST_BUCKET } = ROUTE_COUNT;
@@ -77,7 +76,7 @@ export class RouteCounters {
     }
   }
 
-  served(head: { readonly method: string; readonly target: string }, tls: TlsIdentity | null): void {
+  served(head: { readonly method: string; readonly target: string }, tls: { readonly offer?: number } | null): void {
     if (this.servedCount++ >= SERVED_TARGETS_COUNT) return;
     this.servedTargets.push(targetHash(head.method, head.target));
     if (tls?.offer !== undefined && !this.acceptedOffers.includes(tls.offer)) this.acceptedOffers.push(tls.offer);
