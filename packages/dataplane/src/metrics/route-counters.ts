@@ -23,7 +23,7 @@ const NOT_MODIFIED = 304;
 const CLIENT_ERROR_STATUS_MIN = 400;
 const ERROR_STATUS_MIN = 500;
 const SUM_UNITS_PER_MS = 10;
-const SERVED_TARGETS_COUNT = 8;
+export const SERVED_TARGETS_COUNT = 8;
 const COUNT_MAX = 2 ** 32 - 1;
 
 export interface CountedRoute {
@@ -76,8 +76,11 @@ export class RouteCounters {
     }
   }
 
-  served(head: { readonly method: string; readonly target: string }, tls: { readonly offer?: number } | null): void {
-    if (this.servedCount++ >= SERVED_TARGETS_COUNT) return;
+  /** Records one of the first `SERVED_TARGETS_COUNT` successes since the previous report. */
+  sampleServed(
+    head: { readonly method: string; readonly target: string },
+    tls: { readonly offer?: number } | null,
+  ): void {
     this.servedTargets.push(targetHash(head.method, head.target));
     if (tls?.offer !== undefined && !this.acceptedOffers.includes(tls.offer)) this.acceptedOffers.push(tls.offer);
   }

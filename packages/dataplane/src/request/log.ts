@@ -67,10 +67,12 @@ export function log(exchange: Exchange, bytesOut: number): void {
   if (exchange.timing?.isLogged === true || isFailure || context.traces.isActive)
     writeLine(exchange, outcome, durationMs, bytesOut);
   if (exchange.span !== null) context.spans?.add(spanOf(exchange, exchange.span, durationMs, isFailure));
-  if (context.arrivals !== undefined) {
-    const { sourceAddress, destinationAddress, destinationPort } = client.addresses();
-    context.arrivals.note(sourceAddress, destinationAddress, destinationPort, false);
-  }
+  if (context.arrivals !== undefined) noteArrival(exchange);
+}
+
+function noteArrival({ client, engine }: Exchange): void {
+  const { sourceAddress, destinationAddress, destinationPort } = client.addresses();
+  engine.context.arrivals?.note(sourceAddress, destinationAddress, destinationPort, false);
 }
 
 /** Ends the current attempt, if there is one, because another follows. The access log has lines only for requests. */

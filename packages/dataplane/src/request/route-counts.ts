@@ -1,7 +1,7 @@
 /** Decides what a request adds to the counts of its route, by which guards judge a change. */
 import { type OutcomeName, OUTCOMES, STALLED_AFTER_MS } from '@flotilla/shared';
 import type { Served } from '../base/connection.ts';
-import type { RouteCounters } from '../metrics/route-counters.ts';
+import { type RouteCounters, SERVED_TARGETS_COUNT } from '../metrics/route-counters.ts';
 import type { Exchange } from './exchange.ts';
 
 export function countRequest(
@@ -14,7 +14,8 @@ export function countRequest(
   endWait(exchange);
   counters.request(pool, exchange.status, durationMs);
   if (exchange.filters?.hasReplied === true) counters.note('filtered');
-  else if (outcome === 'success' || outcome === 'redirect') counters.served(exchange.head, exchange.client.tls);
+  else if ((outcome === 'success' || outcome === 'redirect') && counters.servedCount++ < SERVED_TARGETS_COUNT)
+    counters.sampleServed(exchange.head, exchange.client.tls);
   if (exchange.reason !== '' && isBroken(exchange)) counters.note('broken');
   if (outcome === 'success') return;
   if (outcome === 'grpc-client-error') counters.note('rejected');
