@@ -195,6 +195,7 @@ class ProxyThread {
         return this.#routing.table();
       },
       stats: this.#stats,
+      arrivals: undefined,
       busiest: new Busiest(this.#timers),
       draining: () => this.#drain.active,
       random: Math.random,
@@ -222,7 +223,6 @@ class ProxyThread {
       combinedLog: (line) => this.#accessLog.writeCombined(line),
       reportFailure: (line) => this.#link.send({ type: 'failed', line }),
       reportHandshake: (describe) => this.#evidence.reportHandshake(describe),
-      arrivals: undefined,
       reportOutlier: outlierReports(this.#link),
       conditions: this.#conditions,
       reportBackend: (event) => this.#link.send({ type: 'backend-event', ...event }),
