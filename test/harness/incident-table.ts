@@ -5,7 +5,10 @@ import type { Problem } from '@flotilla/shared';
 type Announced = Pick<Problem, 'subject'> & { readonly code: string; readonly severity: string };
 
 const PAGE = readFileSync(new URL('../../docs/problems.md', import.meta.url), 'utf8');
-const SECTION = PAGE.slice(PAGE.indexOf('## What you are told'), PAGE.indexOf('### What the cluster cannot notice'));
+const SECTION = PAGE.slice(
+  PAGE.indexOf('## Incidents and their notifications'),
+  PAGE.indexOf('### What the cluster cannot notice'),
+);
 
 /** The messages of each situation, as `severity code`. */
 export const INCIDENT_TABLE: ReadonlyMap<string, { readonly expected: string[]; readonly isSilent: boolean }> = new Map(

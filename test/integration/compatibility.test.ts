@@ -21,7 +21,7 @@ const UNCHECKED_ROUTES = [
   // Only other nodes can call these. The type checker covers them.
   'POST /v1/members',
   'POST /v1/steering/leave',
-  // This needs a waiting message or a heartbeat: see incidents.test.ts.
+  // This route succeeds only with an undelivered notification or a heartbeat URL. incidents.test.ts covers it.
   'POST /v1/notifications/relay',
   // These succeed only in a cluster from `init`, or with a CA: see production.test.ts and acme.test.ts.
   'POST /v1/join-tokens',

@@ -85,7 +85,7 @@ async function listen(server: Pick<Server, 'listen' | 'address' | 'close'>, port
 
 async function certificates(authority: TestAuthority) {
   const intermediate = await authority.issueAuthority('Intermediate');
-  const stranger = await TestAuthority.create('Stranger');
+  const unknownCa = await TestAuthority.create('Unknown CA');
   const issue = async (name: string, host = name, issuer = authority, notAfter?: Date) => {
     const { certPem, keyPem } = await issuer.issue(`${host}.test`, [`${host}.test`], notAfter);
     return { name, certPem: issuer === intermediate ? certPem : `${certPem}\n${issuer.certPem}`, keyPem };
@@ -96,7 +96,7 @@ async function certificates(authority: TestAuthority) {
     issue('expired', 'expired', authority, soon),
     issue('replaced', 'replaced', authority, soon),
     issue('successor', 'replaced'),
-    issue('untrusted', 'untrusted', stranger),
+    issue('untrusted', 'untrusted', unknownCa),
     issue('chain', 'chain', intermediate),
   ]);
   return { initial, later: await Promise.all([issue('wrong', 'other'), issue('renewed')]) };

@@ -29,7 +29,7 @@ describe.skipIf(!canMakeNetworks())('on three machines', () => {
 
   beforeAll(async () => {
     const envOf = (_id: string, directory: string) => ({ FLOTILLA_FILE_ROOTS: directory });
-    cluster = await Cluster.prepare({ network: 'lan', machines: ['stranger'], addresses: Object.values(IPS), envOf });
+    cluster = await Cluster.prepare({ network: 'lan', machines: ['foreign'], addresses: Object.values(IPS), envOf });
     for (const id of cluster.ids)
       cluster.lan.shell(id, 'ip link add eth1 up type veth peer name peer1; ip link set peer1 up');
     await cluster.start({ listeners: [REDIRECTING], steering: { addresses: [...addresses, inner] } });
@@ -76,7 +76,7 @@ describe.skipIf(!canMakeNetworks())('on three machines', () => {
     // The nodes' own addresses get the same rules as the virtual one, as with a firewall that matches only the port.
     firewall('n1', `ip daddr { ${IPS.moved}, 10.77.0.1 } tcp dport 80 drop`);
     firewall('n1', `ip daddr ${IPS.cdn} ip saddr != ${client} drop`);
-    cluster.lan.shell('stranger', `script=$(cat); python3 -c "$script" ${IPS.rival} >/dev/null 2>&1 &`, ANNOUNCE);
+    cluster.lan.shell('foreign', `script=$(cat); python3 -c "$script" ${IPS.rival} >/dev/null 2>&1 &`, ANNOUNCE);
     await whenOn('n2', IPS.moved);
     for (const id of cluster.ids) firewall(id, `ip daddr { ${IPS.closed}, 10.77.0.2, 10.77.0.3 } tcp dport 80 drop`);
     cluster.lan.shell('n3', 'ip link set eth1 down');
@@ -92,7 +92,7 @@ describe.skipIf(!canMakeNetworks())('on three machines', () => {
   });
 
   it('ends these problems after the repair, and returns the address', async () => {
-    cluster.lan.powerOff('stranger');
+    cluster.lan.powerOff('foreign');
     for (const id of cluster.ids) cluster.lan.shell(id, 'nft delete table inet host');
     await waitFor(
       'only the interface to be listed',

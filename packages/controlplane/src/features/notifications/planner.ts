@@ -127,7 +127,7 @@ export class Planner {
       const isCritical = track.problem.severity === 'critical';
       if (!track.isPresent || (known !== undefined && (known.severity === 'critical' || !isCritical))) return [];
       const isCriticalDue = isCritical && track.criticalMs >= CRITICAL_AFTER_MS;
-      // Clients have already been failing for a while when a node is found unreachable.
+      // Detecting an unreachable node takes up to 20 s in which clients fail, so this warning gets the shorter delay.
       const warningAfterMs = track.problem.code === 'node-unreachable' ? CRITICAL_AFTER_MS : WARNING_AFTER_MS;
       const isDue = isCriticalDue || (known === undefined && track.presentMs >= warningAfterMs);
       return { track, isDue, lastedMs: known === undefined ? track.presentMs : track.criticalMs };

@@ -27,7 +27,7 @@ const HOME_TARGET = targetHash('GET', '/');
 export type Tallies = readonly (readonly [site: string, tally: Tally])[];
 
 export class NodeTraffic {
-  /** The sites that have an account, for which successes count as well, each with the targets that have failed. */
+  /** The sites with recent failures on any node, each with the hashes of its failed URLs. Their successes are counted too. */
   watched: ReadonlyMap<string, readonly number[]> = new Map();
   readonly #nodeId: string;
   readonly #routes: () => RouteIndex;

@@ -5,7 +5,7 @@
 import type { Tally } from './tally.ts';
 
 const TARGETS_MAX_COUNT = 64;
-/** The request that failed may never be repeated, so other traffic counts too if it is more than that of a crawler. */
+/** A failed URL may never be requested again, so this many successes on other URLs also end the problem. */
 const OTHER = { targetsCount: 5, requestsCount: 200 };
 
 export class RecoveryEvidence {

@@ -43,7 +43,7 @@ export class Refusals {
     series.lastMs = nowMs;
   }
 
-  /** A pool's queue refuses its heaviest client first, so one client alone is only a warning. A node refuses whoever comes. */
+  /** A pool's queue refuses its heaviest client first, so one refused client is a warning. A full node refuses all clients. */
   findings(nowMs: number): Finding[] {
     for (const [id, { lastMs }] of this.#series) if (nowMs - lastMs > OVERLOAD.pauseMs) this.#series.delete(id);
     return [...this.#series.values()]

@@ -16,7 +16,7 @@ interface Traffic {
   readonly doubtful?: number;
   /** Further requests, whose clients give up. */
   readonly left?: number;
-  /** Further requests, which get a 4xx status. */
+  /** The number of requests that get a 4xx status, in addition to `good` and `bad`. */
   readonly notFound?: number;
   /** Failed handshakes without a known fault. */
   readonly handshakes?: number;

@@ -184,7 +184,7 @@ class Judge {
     if (this.failing === null) this.#slices = [...this.#window(nowMs, ALONE.spanMs, PARTIAL.requestsCount).slices];
   }
 
-  /** Estimates the failures that count: all of them, and those of all clients but the one with the most. */
+  /** Estimates the unintended failures from their sample: in total, and without the client that has the most failures. */
   #failuresOf(tally: Tally): { readonly all: number; readonly ofOthers: number; readonly ignoresGaveUp?: boolean } {
     if (tally.samples === 0) return { all: Math.max(0, tally.failures - tally.doubtful), ofOthers: 0 };
     const scale = Math.max(1, tally.failures / tally.samples);

@@ -1,4 +1,7 @@
-/** Stores the paths on which a visit has worked, so that a machine which boots with a wrong firewall is still noticed. */
+/**
+ * Stores on disk the ports of virtual addresses to which this node has connected. A failed connection counts only if an
+ * earlier one has succeeded, so without this file, a wrong firewall would go unnoticed after a reboot of all nodes.
+ */
 import { readFileSync } from 'node:fs';
 import { rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -11,7 +11,10 @@ type Content = Partial<Pick<Message, 'problems' | 'ended' | 'droppedCount'>>;
 
 const NONE: readonly WebhookConfig[] = [];
 
-/** Every version must store the same order, and feature level 9 puts the codes that it does not know first. */
+/**
+ * The problems of a message are sorted in the replicated state, so all versions must sort them alike. Feature level 9
+ * knows only these codes, and puts any other code first.
+ */
 const RANKED_CODES = PROBLEM_CODES.slice(0, PROBLEM_CODES.indexOf('upgrade-held') + 1);
 const compareStored = problemOrder((code) => RANKED_CODES.indexOf(code));
 
