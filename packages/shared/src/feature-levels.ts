@@ -250,7 +250,7 @@ export const FEATURE_LEVELS = [
   {
     level: 10,
     version: '0.8.0',
-    commit: null,
+    commit: 'd02dcd3b1d087c706914cdc7f5a27ac27c10efb9',
     features: {
       labelCheckHosts: "The health check from a container's labels names the host of its site.",
       recoveryLag: 'Observations have `isRecovering`, and a node that is late to see a recovery has not lost the pool.',
@@ -265,6 +265,14 @@ export const FEATURE_LEVELS = [
       dnsProviders: "The leader publishes dns-01 challenges in the user's DNS, and the log lists those records.",
       discoveryFailures: 'Nodes tell the leader about each failed connection to a backend from DNS.',
     },
+    shims: [],
+    fallbacks: [],
+  },
+  {
+    level: 11,
+    version: '0.9.0',
+    commit: null,
+    features: {},
     shims: [],
     fallbacks: [],
   },
