@@ -3,7 +3,6 @@
  * seed and the reporter that fails a run on hidden problems.
  */
 import { randomInt } from 'node:crypto';
-import { globSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { defineConfig, type Plugin, type TestProjectInlineConfiguration } from 'vitest/config';
 import { tooExpensiveForQuickRun } from './test/runner/costs.ts';
@@ -11,11 +10,9 @@ import { normalizeEnvironment } from './test/runner/environment.ts';
 import { FileOrder } from './test/runner/file-order.ts';
 import { Gate } from './test/runner/gate.ts';
 import { REPEATED_IO, repeatedFiles, repeatedIoOf } from './test/runner/io-repetitions.ts';
-import { leftToOtherRuns } from './test/runner/rotation.ts';
 
 const IS_RELEASE = process.env['FLOTILLA_TEST_RELEASE'] === '1';
 const IS_QUICK = process.env['FLOTILLA_TEST_QUICK'] === '1';
-const IS_ROTATING = process.env['FLOTILLA_TEST_ROTATE'] === '1';
 
 /**
  * Most tests wait for sockets, disks and timers, so more files run at once than there are cores. In a release run, one
@@ -81,8 +78,6 @@ const OTHER_TIERS = [
   ...SLOW_FILES,
   '**/node_modules/**',
 ];
-const integrationFiles = (): string[] =>
-  globSync(INTEGRATION_FILES, { cwd: import.meta.dirname, exclude: OTHER_TIERS });
 
 /** Tests of the data plane allocate many Buffers, and V8 would collect a worker's whole heap after every few of them. */
 const FEWER_COLLECTIONS = ['--initial-old-space-size=768', '--external-memory-accounted-in-global-limit'];
@@ -143,7 +138,7 @@ export default defineConfig({
       }),
       project('integration', PROCESS_GROUP, {
         include: INTEGRATION_FILES,
-        exclude: [...OTHER_TIERS, ...(IS_ROTATING ? leftToOtherRuns(integrationFiles(), Number(seed)) : [])],
+        exclude: OTHER_TIERS,
         env: CHEAP_NODES,
       }),
       project('slow', PROCESS_GROUP, { include: SLOW_FILES, env: CHEAP_NODES }),

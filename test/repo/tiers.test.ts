@@ -5,12 +5,10 @@ import { expect, test } from 'vitest';
 import type { TestProjectInlineConfiguration } from 'vitest/config';
 import { tooExpensiveForQuickRun } from '../runner/costs.ts';
 import { REPEATED_IO, repeatedIoOf } from '../runner/io-repetitions.ts';
-import { leftToOtherRuns, PARTS_COUNT } from '../runner/rotation.ts';
 import { codeFiles, read, report } from './workspace.ts';
 
-// Quick and rotating runs leave files out on purpose. The tiers themselves must not.
+// A quick run leaves files out on purpose. The tiers themselves must not.
 delete process.env['FLOTILLA_TEST_QUICK'];
-delete process.env['FLOTILLA_TEST_ROTATE'];
 const { default: config } = await import('../../vitest.config.ts');
 const projects = (config.test?.projects ?? []) as TestProjectInlineConfiguration[];
 const testFiles = codeFiles().filter((path) => /^(packages|test)\/.*\.test\.ts$/.test(path));
@@ -50,14 +48,6 @@ test('the seed decides with which I/O implementation a file is repeated', () => 
 test('`npm test` keeps the real cluster, however expensive it is', () => {
   expect(tooExpensiveForQuickRun()).toContain('test/smoke/rotate.test.ts');
   expect(tooExpensiveForQuickRun()).not.toContain('test/smoke/cluster.test.ts');
-});
-
-test('the parts of `integration` cover every file, and each has chaos, linearizability and the upgrade', () => {
-  const files = testFiles.filter((path) => projectsOf(path).includes('integration'));
-  const leftOut = Array.from({ length: PARTS_COUNT }, (_, seed) => leftToOtherRuns(files, seed));
-  expect(leftOut.flat().length).toBeGreaterThan(100);
-  expect(files.filter((path) => leftOut.every((paths) => paths.includes(path)))).toEqual([]);
-  expect(leftOut.flat().filter((path) => /\/(chaos|linearizability|upgrade)\.test/.test(path))).toEqual([]);
 });
 
 test('`.ci/run --all` runs every tier', () => {
