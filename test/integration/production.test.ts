@@ -108,7 +108,8 @@ describe.skipIf(!canIsolate())('the production example', () => {
     writeFileSync(join(work, 'cluster.yaml'), `${clusterFile}${LOCAL_CA}`);
     writeFileSync(join(work, 'shop.yaml'), shop);
     writeFileSync(join(work, 'wiki.yaml'), wiki);
-    const [install, init, joinCluster = '', serve = '', check, addSite, replace] = blocksOf('sh');
+    const [install, init, joinCluster = '', serve = '', check, addSite, createToken = '', laptop, replace] =
+      blocksOf('sh');
     const inWork = (text: string): string => quoted(`cd '${work}'\n${text}`);
     const joinWithToken = joinCluster.replace('join1_…', '$(sed "s/.* //" join-line)');
     const joinAsN2 = `${joinWithToken.trim()} --dir other --node-id n2 --api-port 7401 --raft-port 7501`;
@@ -147,6 +148,8 @@ on 3 ${quoted(EXPOSE)}
 echo "repeated expose: $(on 1 ${quoted(EXPOSE)} | xargs)"
 on 3 ${inWork(`${addSite}flotilla get config --omit-defaults > saved.yaml\nflotilla apply --yes saved.yaml`)}
 echo "wiki: $(eventually curl --fail --silent https://wiki.example.com/)"
+on 1 ${inWork(createToken)}
+(${laptop}) > laptop
 through() { eventually curl --fail --silent --resolve shop.example.com:443:10.0.0.$1 https://shop.example.com/; }
 for number in 1 2 3; do echo "n$number: $(through $number)"; done
 echo "redirect: $(curl --silent -o /dev/null --write-out '%{http_code} %{redirect_url}' http://shop.example.com/a)"
@@ -222,6 +225,10 @@ grep -E "^(Uid|CapEff)" /proc/$(cat '${scratch}/pid-n2')/status
     expect(output).toMatch(/wiki +wiki\.example\.com .* https/);
     expect(read('saved.yaml')).toContain('wiki.example.com');
     expect(read('saved.yaml')).not.toContain('PRIVATE KEY');
+  });
+
+  it('lists the apps from another machine, with bare addresses, the CA and a token', () => {
+    expect(read('laptop')).toMatch(/^shop +shop\.example\.com /m);
   });
 
   it('checks all members with doctor, which needs no options on a node', () => {

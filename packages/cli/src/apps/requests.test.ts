@@ -6,7 +6,8 @@ import { serve } from '../testing/stub-api.ts';
 it.for(['apps', 'get app shop', 'delete app shop', 'rollback --app shop', 'maintenance --app shop'])(
   'advises an upgrade if `%s` meets a node without apps',
   async (command) => {
-    const server = await serve((_request, response) => {
+    const server = await serve(({ url }, response) => {
+      if (url === '/live') return void response.end('{"live":true}');
       response.writeHead(404).end(JSON.stringify({ error: { code: 'NOT_FOUND', message: 'no such route' } }));
     });
     const result = await runInThread({ args: [...command.split(' '), '--server', server], env: {} });

@@ -162,10 +162,33 @@ it('parses server-sent events that span chunk boundaries', async () => {
   ]);
 });
 
-it('parses server addresses and rejects invalid ones', () => {
-  expect(parseServers('h:1, https://x:2 ').map((url) => url.origin)).toEqual(['http://h:1', 'https://x:2']);
-  expect(() => parseServers('ftp://x')).toThrow('ftp://x');
-  expect(() => parseServers(' , ')).toThrow('at least one server');
+describe('servers that are not the API', () => {
+  const proxyError = respond(503, { error: { code: 'no-backend', status: 503 } });
+
+  it.each([
+    ['the 503 of a proxy', proxyError],
+    ['an error of another API', respond(403, { error: { code: 'FORBIDDEN', message: 'no' } })],
+    ['a redirect', respond(307, { live: true }, { location: '/elsewhere' })],
+  ])('sends no token to a server that responds to /live with %s', async (_, handler) => {
+    const received: unknown[] = [];
+    const server = await listen((request, response) => {
+      received.push([request.url, request.headers.authorization]);
+      handler(request, response);
+    });
+    await expect(client([server]).get('GET /v1/status')).rejects.toThrow('is not the API of a Flotilla node');
+    expect(received).toEqual([['/live', undefined]]);
+  });
+
+  it('repeats a read but not a write after the 503 of a proxy in front of a node', async () => {
+    const list = [await serve(proxyError), await serve(respond(200, { revision: 1 }))];
+    expect(await client(list).get('GET /v1/config')).toEqual({ revision: 1 });
+    await expect(client(list).call('DELETE /v1/rotation')).rejects.toMatchObject({ status: 503 });
+  });
+});
+
+it('reports the remedy of a node that refuses the host name', async () => {
+  const server = await listen(respond(403, { error: { code: 'FORBIDDEN', hint: 'Use its address.', retry: 'no' } }));
+  await expect(client([server]).get('GET /v1/status')).rejects.toMatchObject({ hint: 'Use its address.' });
 });
 
 it('tries each token once after a 401, ending with the one that was last accepted', async () => {

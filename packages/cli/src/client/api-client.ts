@@ -16,7 +16,7 @@ import { Deadline, poll } from '../wait.ts';
 import { type EndpointArgs, type Query, resolveEndpoint, withQuery } from './endpoint.ts';
 import { ApiError, UnknownOutcomeError, UnreachableError } from './errors.ts';
 import { exchange, ExchangeError, type ExchangeRequest, open } from './exchange.ts';
-import { isNode, parseError, parseResponse } from './response-body.ts';
+import { isApiError, isNode, parseResponse } from './response-body.ts';
 import { parseEvents, type ServerEvent } from './server-events.ts';
 
 export interface ApiClientOptions {
@@ -223,7 +223,7 @@ export class ApiClient {
           notFound = { response, server };
           continue;
         }
-        if (!isRetryable(response) && !(isRepeatable && response.status === 504)) {
+        if (!isRetryable(call, response)) {
           this.#servers = [
             server,
             ...new Set([...this.#options.servers, ...this.#servers].filter((other) => other !== server)),
@@ -265,17 +265,20 @@ export class ApiClient {
   }
 
   /**
-   * Checks once per server that it is a Flotilla node. A proxy listener or an unrelated server could also return 200
-   * for a write, which would look like success. The check also skips a hung node before a write is sent to it.
+   * Checks once per server that it is a Flotilla node. A proxy listener or an unrelated server must not get the token,
+   * and its 200 for a write would look like success. The check also skips a hung node before a write is sent to it.
    */
   async #verifyNode(server: URL): Promise<void> {
     if (this.#verified.has(server)) return;
     const headers = { accept: 'application/json' };
     const request = { method: 'GET', path: '/live', headers, body: null, ca: this.#ca };
-    const { text } = await exchange(server, request, VERIFY_TIMEOUT_MS).catch((error: unknown) => {
+    const { status, text } = await exchange(server, request, VERIFY_TIMEOUT_MS).catch((error: unknown) => {
       throw error instanceof ExchangeError ? new ExchangeError(error.message, false) : error;
     });
-    if (!isNode(text)) throw new ExchangeError(`${server.host}: is not the API of a Flotilla node`, false);
+    // A node without tokens refuses host names that are not its own, and its error has the remedy.
+    if (status === 403 && isApiError(text)) throw new ApiError(status, text);
+    if (status !== 200 || !isNode(text))
+      throw new ExchangeError(`${server.host}: is not the API of a Flotilla node (status ${status} for /live)`, false);
     this.#verified.add(server);
   }
 
@@ -299,9 +302,11 @@ export class ApiClient {
 /** Large documents get a longer timeout, because the server may have to check thousands of certificates. */
 const timeoutMs = ({ yaml = '' }: ApiCall): number => RESPONSE_TIMEOUT_MS + yaml.length / DOCUMENT_CHARS_PER_MS;
 
-/** A 503 from the API guarantees that nothing changed, so the request can be retried on any server. */
-const isRetryable = (response: HttpResponse): boolean =>
-  response.status === 503 && parseError(response.text).code !== undefined;
+/** A 503 from the API guarantees that nothing changed. A proxy in front of it may have forwarded the request. */
+function isRetryable({ method = 'GET', repeatAfterMs }: ApiCall, { status, text }: HttpResponse): boolean {
+  if (repeatAfterMs !== undefined) return status === 503 || status === 504;
+  return status === 503 && (method === 'GET' || isApiError(text));
+}
 
 function toResult<T>(response: HttpResponse, server: URL): ApiResult<T> {
   if (response.status < 200 || response.status > 299) throw new ApiError(response.status, response.text);

@@ -56,7 +56,7 @@ function httpOptions({ method, headers, body, ca }: ExchangeRequest, idleTimeout
 
 function rethrow(error: unknown, server: URL): never {
   if (!(error instanceof HttpClientError)) throw error;
-  throw new ExchangeError(`${server.host}: ${describeError(error, server.protocol)}`, error.wasSent);
+  throw new ExchangeError(`${server.host}: ${describeError(error, server)}`, error.wasSent);
 }
 
 /** OpenSSL error codes for a certificate that no trusted CA has signed. */
@@ -68,11 +68,12 @@ const UNTRUSTED_CODES = [
 ];
 
 /** Translates common TLS errors, such as the wrong URL scheme, into actionable messages. */
-function describeError(error: HttpClientError, protocol: string): string {
+function describeError(error: HttpClientError, { protocol, hostname, port }: URL): string {
   const code = error.code ?? '';
-  if (protocol === 'https:' && code === 'EPROTO') return 'does not use TLS; try http:// instead of https://';
+  if (protocol === 'https:' && code === 'EPROTO')
+    return `does not use TLS; try http://${hostname}:${port || 443} if requests and tokens may travel unencrypted`;
   if (protocol === 'http:' && (code === 'ECONNRESET' || code.startsWith('HPE_')))
-    return `connection closed (${error.message}); check the address, or try https:// instead of http://`;
+    return `connection closed (${error.message}); check the address, or try https:// instead of http://, with --ca or FLOTILLA_CA`;
   if (UNTRUSTED_CODES.includes(code)) return `the certificate is not trusted (${code}); set --ca or FLOTILLA_CA`;
   if (code === 'CERT_NOT_YET_VALID' || code === 'CERT_HAS_EXPIRED')
     return `${error.message}; check the clocks, and run "flotilla doctor" on that node`;

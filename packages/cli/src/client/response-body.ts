@@ -7,15 +7,17 @@ import type { ApiResponse, ErrorResponse } from '@flotilla/shared';
  */
 export const parseResponse = <T>(text: string): T => JSON.parse(text) as T;
 
-/** Returns true if the text is a node's response to `GET /live`, or an error in the API's format. */
+/** Returns true if the text is a node's response to `GET /live`. */
 export function isNode(text: string): boolean {
-  if (parseError(text).code !== undefined) return true;
   try {
     return parseResponse<Partial<ApiResponse<'GET /live'>> | null>(text)?.live === true;
   } catch {
     return false;
   }
 }
+
+/** Whether the API itself sent the error. The errors of a proxy may also have a code, but they have no retry advice. */
+export const isApiError = (text: string): boolean => parseError(text).retry !== undefined;
 
 /** Any field may be missing, because the text can come from a server that is not a node. */
 export function parseError(text: string): Partial<ErrorResponse['error']> {

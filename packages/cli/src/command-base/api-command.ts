@@ -5,7 +5,7 @@ import { Command, InvalidArgumentError, Option } from 'commander';
 import { errorText, EXIT } from '@flotilla/shared';
 import { readTextFile } from '@flotilla/shared/runtime';
 import { CliError } from '../cli-error.ts';
-import { ApiClient, DEFAULT_SERVERS, parseServers } from '../client/index.ts';
+import { ApiClient, DEFAULT_SERVERS, exposesToken, parseServers } from '../client/index.ts';
 import { RETRY_FOR_DEFAULT_MS } from '../limits.ts';
 import { OUTPUT_FORMATS, type OutputFormat, remark } from '../output/index.ts';
 import { findContainerNode } from './container-node.ts';
@@ -14,7 +14,7 @@ import { foreignAddressProblem } from './foreign-address.ts';
 import { findLocalNode, localTokens } from './local-node.ts';
 
 interface ApiOptions {
-  readonly server: URL[];
+  readonly server: string;
   readonly token?: string;
   readonly ca?: string;
   readonly output: OutputFormat;
@@ -23,7 +23,7 @@ interface ApiOptions {
 
 export interface ApiContext {
   readonly client: ApiClient;
-  /** Returns a client that talks only to the node with the given API address. */
+  /** Returns a client for the address that a member advertises. It has no token if that would be exposed. */
   readonly clientOf: (api: string) => ApiClient;
   readonly servers: readonly URL[];
   readonly format: OutputFormat;
@@ -38,10 +38,10 @@ export function apiCommand(name: string, description: string): Command {
     .addOption(
       new Option(
         '-s, --server <list>',
-        'comma-separated API addresses, tried in order; not needed on a node from init or join',
+        'comma-separated API addresses, tried in order, as HOST[:PORT] or URLs; not needed on a node from init or join',
       )
         .env('FLOTILLA_SERVER')
-        .default(parseServers(DEFAULT_SERVERS), DEFAULT_SERVERS)
+        .default(DEFAULT_SERVERS, DEFAULT_SERVERS)
         .argParser(serversOrUsage),
     )
     .addOption(
@@ -69,7 +69,9 @@ export function apiContext(command: Command, findNode = () => findContainerNode(
   const local = isDefault ? findLocalNode() : null;
   const contained = isDefault && local === null ? findNode() : null;
   const own = local ?? contained;
-  const servers = own === null ? options.server : [own.server];
+  // The default addresses are those of clusters without TLS, even if the environment names the CA of another one.
+  const credentials = { hasCa: !isDefault && options.ca !== undefined, hasToken: Boolean(token) };
+  const servers = own === null ? parseServers(options.server, credentials) : [own.server];
   // This is no error, because the settings of a node may have been copied on purpose, to manage it from elsewhere.
   const foreign = local && foreignAddressProblem(local);
   if (foreign !== null && options.output === 'table') remark(`warning: ${foreign.message}. ${foreign.fix}`);
@@ -89,8 +91,10 @@ export function apiContext(command: Command, findNode = () => findContainerNode(
   const ca = caFile === undefined ? null : rereading(caFile, readCa);
   const client = new ApiClient({ servers, token: ownToken, ca, retryForMs });
   const scheme = servers[0]?.protocol ?? 'http:';
-  const clientOf = (api: string): ApiClient =>
-    new ApiClient({ servers: parseServers(`${scheme}//${api}`), token, ca, retryForMs: 0 });
+  const clientOf = (api: string): ApiClient => {
+    const member = parseServers(`${scheme}//${api}`);
+    return new ApiClient({ servers: member, token: member.some(exposesToken) ? null : token, ca, retryForMs: 0 });
+  };
   return { client, clientOf, servers, format: options.output, retryForMs };
 }
 
@@ -143,9 +147,11 @@ export function numberBetween(min: number, max: number): (text: string) => numbe
   };
 }
 
-function serversOrUsage(text: string): URL[] {
+/** Only validates the list, because the schemes depend on options that may follow. */
+function serversOrUsage(text: string): string {
   try {
-    return parseServers(text);
+    parseServers(text);
+    return text;
   } catch (error) {
     throw new InvalidArgumentError(errorText(error));
   }

@@ -8,14 +8,14 @@ const HEAD_START_MS = 300;
 
 /** Rejects after `timeoutMs` at the latest. Requests may then still be open, so the caller must exit the process. */
 export function quickRead<T>(
-  { client, clientOf, servers }: ApiContext,
+  { client, servers }: ApiContext,
   read: (client: ApiClient) => Promise<T>,
   timeoutMs = QUICK_READ_MS,
 ): Promise<T> {
   const { promise, resolve, reject } = Promise.withResolvers<T>();
   // This attempt goes through all servers in order, so only its failure is final.
   read(client).then(resolve, reject);
-  const tryAlso = (server: URL): void => void read(clientOf(server.host)).then(resolve, () => undefined);
+  const tryAlso = (server: URL): void => void read(client.withServer(server)).then(resolve, () => undefined);
   const timeOut = (): void =>
     reject(new UnreachableError(servers.map(({ host }) => `${host}: no response in ${timeoutMs / 1_000} s`)));
   const timers = [

@@ -1,7 +1,6 @@
 /** `flotilla doctor`: checks a running cluster, or this machine before it runs a node. */
 import type { Command } from 'commander';
 import { EXIT, oneLine } from '@flotilla/shared';
-import { parseServers } from '../client/index.ts';
 import { apiCommand, apiContext, findLocalNode } from '../command-base/index.ts';
 import { examples } from '../invocation.ts';
 import { colors, showDone } from '../output/index.ts';
@@ -38,10 +37,10 @@ async function runDoctor({ config }: { readonly config?: string }, command: Comm
   const isServerGiven = command.getOptionValueSource('server') !== 'default';
   const local = isServerGiven && config === undefined ? null : readLocalNode(config ?? findLocalNode()?.settingsFile);
   let context = apiContext(command);
-  const own = isServerGiven || !local?.settings ? [] : parseServers(apiUrlOf(local.settings));
+  const own = isServerGiven || !local?.settings ? null : new URL(apiUrlOf(local.settings));
   // A context that already has only this node may also have its credentials.
-  if (own.length > 0 && (context.servers.length > 1 || context.servers[0]?.port !== own[0]?.port)) {
-    command.setOptionValueWithSource('server', own, 'config');
+  if (own !== null && (context.servers.length > 1 || context.servers[0]?.port !== own.port)) {
+    command.setOptionValueWithSource('server', own.origin, 'config');
     context = apiContext(command);
   }
   const findings = await examine(context, local);

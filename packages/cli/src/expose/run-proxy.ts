@@ -6,7 +6,7 @@ import { isLoopback, type NodeSettings, resolveSettings, runNode } from '@flotil
 import { EXIT, formatHostPort, type HostPort, isSocketPath, isWildcard } from '@flotilla/shared';
 import { freeName } from '@flotilla/shared/apps';
 import { CliError } from '../cli-error.ts';
-import { ApiClient, parseServers } from '../client/index.ts';
+import { API_PORT, ApiClient, parseServers } from '../client/index.ts';
 import { SECRET_MODE, writeAtomically } from '../files.ts';
 import { FLOTILLA, HERE } from '../invocation.ts';
 import { colors, remark, show } from '../output/index.ts';
@@ -19,7 +19,6 @@ import type { Backends } from './pool.ts';
 import { reserveNodePorts } from './proxy-ports.ts';
 import { proxyAll } from './proxy-site.ts';
 
-const DEFAULT_API_PORT = 7400;
 const START_MS = 60_000;
 const HEALTH_POLL_MS = 1_000;
 /** In the data directory: the arguments from which the configuration was last derived. */
@@ -54,7 +53,7 @@ async function prepare(listen: HostPort, { to, dataDir, apiPort }: ProxyOptions)
     );
   await requireFree(listen);
   const avoided = [listen.port, ...to.filter(({ host }) => isLoopback(host)).map(({ port }) => port)];
-  const ports = await reserveNodePorts(apiPort ?? DEFAULT_API_PORT, avoided);
+  const ports = await reserveNodePorts(apiPort ?? API_PORT, avoided);
   if (apiPort !== undefined && ports.api !== apiPort)
     throw new CliError(EXIT.unavailable, `port ${apiPort} or ${apiPort + 100} is in use; choose another --api-port`);
   const name = freeName(`proxy-${listen.host === '0.0.0.0' ? '' : listen.host}-${listen.port}`, []);

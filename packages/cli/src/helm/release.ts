@@ -1,7 +1,7 @@
 /** The Helm release as the hooks see it: the values that it should have, and the objects that it has now. */
 import { parse } from 'yaml';
 import { formatHostPort, parseHostPort } from '@flotilla/shared';
-import { ApiClient, parseServers } from '../client/index.ts';
+import { ApiClient } from '../client/index.ts';
 import { adminTokensInList } from '../command-base/index.ts';
 import { getObject, listObjects, type Metadata } from './kubernetes.ts';
 
@@ -126,7 +126,8 @@ export const serversOf = (pods: readonly Pod[]): string[] =>
 
 export function clientFor(servers: readonly string[]): ApiClient {
   const [token = null] = adminTokensInList(process.env['FLOTILLA_API_TOKENS']);
-  return new ApiClient({ servers: parseServers(servers.join()), token });
+  // The chart sets the API up without TLS.
+  return new ApiClient({ servers: servers.map((server) => new URL(`http://${server}`)), token });
 }
 
 /** Returns a client for the pods that are ready, or null if none is. */

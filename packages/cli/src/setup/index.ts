@@ -1,16 +1,10 @@
 /** `flotilla init`, `join` and `join-token`: create a cluster, and add machines to it. */
 import { Command, Option } from 'commander';
+import { API_PORT } from '../client/index.ts';
 import { apiCommand, apiContext, duration } from '../command-base/index.ts';
 import { examples } from '../invocation.ts';
 import { showDone } from '../output/index.ts';
-import {
-  API_PORT,
-  type InitOptions,
-  JOIN_TOKEN_TTL_MS,
-  type JoinOptions,
-  validName,
-  withSetupOptions,
-} from './options.ts';
+import { type InitOptions, JOIN_TOKEN_TTL_MS, type JoinOptions, validName, withSetupOptions } from './options.ts';
 
 const WAIT_MAX_MS = 86_400_000;
 const TTL_MAX_MS = 365 * 86_400_000;

@@ -11,7 +11,7 @@ import {
 } from '@flotilla/shared';
 import { certificatesOf, type HttpResponse, readTextFile, sendRequest } from '@flotilla/shared/runtime';
 import { CliError } from '../cli-error.ts';
-import { ApiError, parseResponse } from '../client/index.ts';
+import { API_PORT, ApiError, parseResponse } from '../client/index.ts';
 import { CONNECT_TIMEOUT_MS, RESPONSE_TIMEOUT_MS, RETRY_FOR_DEFAULT_MS, RETRY_PAUSE_MS } from '../limits.ts';
 import { remark } from '../output/index.ts';
 import { Deadline, NotYet, poll, waitFor } from '../wait.ts';
@@ -19,7 +19,7 @@ import { chooseAddress } from './identity.ts';
 import { chooseInstallation, type Installation, readNodeSettings } from './installation.ts';
 import { fetchPinnedCa, type JoinToken, parseJoinToken, sha256 } from './join-token.ts';
 import { remarkOnBackups, toleranceText } from './messages.ts';
-import { API_PORT, type JoinOptions } from './options.ts';
+import type { JoinOptions } from './options.ts';
 import { alreadySetUp, assertSameNode, ownSettings } from './own-settings.ts';
 import { startNode } from './start.ts';
 import { type Credentials, writeArchives, writeNode } from './write-node.ts';

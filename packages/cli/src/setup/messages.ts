@@ -2,11 +2,11 @@
 import { join } from 'node:path';
 import { isStaying, parseHostPort } from '@flotilla/shared';
 import { clusterFacts, countVotes, type ListedMember, majorityOf } from '@flotilla/shared/spare';
+import { API_PORT } from '../client/index.ts';
 import { FLOTILLA } from '../invocation.ts';
 import { remark, show } from '../output/index.ts';
 import { type Installation, readNodeSettings } from './installation.ts';
 import { formatJoinToken, type JoinToken } from './join-token.ts';
-import { API_PORT } from './options.ts';
 import { CREDENTIAL_FILES } from './write-node.ts';
 
 export const shellWord = (text: string): string =>

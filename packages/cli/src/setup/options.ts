@@ -1,9 +1,9 @@
 /** The options that `init` and `join` have in common. */
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { PORT_MAX } from '@flotilla/shared';
+import { API_PORT } from '../client/index.ts';
 import { numberBetween } from '../command-base/index.ts';
 
-export const API_PORT = 7400;
 export const RAFT_PORT = 7500;
 export const JOIN_TOKEN_TTL_MS = 3_600_000;
 

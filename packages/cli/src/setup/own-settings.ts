@@ -3,9 +3,10 @@ import { hostname } from 'node:os';
 import type { NodeSettings } from '@flotilla/node';
 import { EXIT, formatHostPort } from '@flotilla/shared';
 import { CliError } from '../cli-error.ts';
+import { API_PORT } from '../client/index.ts';
 import { assertCanListen, chooseAddress, defaultName } from './identity.ts';
 import type { Installation } from './installation.ts';
-import { API_PORT, type InitOptions, RAFT_PORT, type SetupOptions } from './options.ts';
+import { type InitOptions, RAFT_PORT, type SetupOptions } from './options.ts';
 
 export async function ownSettings(
   host: string,

@@ -17,7 +17,7 @@ export function serveLists(lists: Readonly<Record<string, readonly unknown[]>>, 
   return serve(({ url = '', headers }, response) => {
     const items = lists[/^\/v1\/(\w+)\?consistency=local$/.exec(url)?.[1] ?? ''];
     const refuse = (status: number, code: string) =>
-      response.writeHead(status).end(JSON.stringify({ error: { code, message: code } }));
+      response.writeHead(status).end(JSON.stringify({ error: { code, message: code, retry: 'no' } }));
     if (url === '/live') response.end('{"live":true}');
     else if (token !== undefined && headers.authorization !== `Bearer ${token}`) refuse(401, 'UNAUTHENTICATED');
     else if (items === undefined) refuse(503, 'NO_QUORUM');

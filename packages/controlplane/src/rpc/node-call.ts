@@ -55,16 +55,27 @@ export function requestJoin(options: {
   readonly request: JoinRequest;
 }): Promise<JoinResponse> {
   const { api, token, tls, request } = options;
-  const authorization = token === null ? null : `Bearer ${token}`;
-  return callNode({
-    api,
-    id: null,
-    method: 'POST',
-    path: '/v1/members',
-    authorization,
-    tls,
-    body: request,
-  }) as Promise<JoinResponse>;
+  return callJoinAddress(
+    { api, method: 'POST', path: '/v1/members', tls, body: request },
+    token,
+  ) as Promise<JoinResponse>;
+}
+
+/**
+ * Calls the address in the setting `join`, which has no scheme. A node without TLS sends the token only after that
+ * address has responded as an unencrypted API, because it may belong to a cluster with TLS or to another program.
+ */
+export async function callJoinAddress(
+  call: Omit<NodeCall, 'id' | 'authorization'>,
+  token: string | null,
+): Promise<unknown> {
+  const anonymous = { ...call, id: null, authorization: null };
+  if (token === null) return callNode(anonymous);
+  if (call.tls === null) {
+    const response = await callNode({ ...anonymous, method: 'GET', path: '/live', body: null });
+    if ((response as { live?: unknown } | null)?.live !== true) throw new Error('it is not the API of a Flotilla node');
+  }
+  return callNode({ ...anonymous, authorization: `Bearer ${token}` });
 }
 
 /** Returns the parsed response body, or throws the error that the response contains. */

@@ -8,7 +8,7 @@ import type { PeerContact } from '@flotilla/raft';
 import { errorText, formatHostPort, type HostPort, parseHostPort } from '@flotilla/shared';
 import { alignedInterval, type Logger } from '@flotilla/shared/runtime';
 import { nameOf } from '../../host/cluster-host.ts';
-import { callNode } from '../../rpc/node-call.ts';
+import { callJoinAddress } from '../../rpc/node-call.ts';
 import type { NodeTls } from '../../rpc/node-tls.ts';
 import { SEARCH_EVERY_MS, SEARCH_LOG_EVERY_MS, SEARCH_LOG_AFTER_MS } from './limits.ts';
 
@@ -77,11 +77,10 @@ export class ClusterSearch {
 
   async #queryMembers(join: HostPort): Promise<void> {
     const { joinToken, tls, onFound } = this.#options;
-    const authorization = joinToken === null ? null : `Bearer ${joinToken}`;
-    const call = { api: join, id: null, method: 'GET', path: '/v1/members', authorization, body: null } as const;
+    const call = { api: join, method: 'GET', path: '/v1/members', body: null } as const;
     this.#isQuerying = true;
     try {
-      const addresses = parseMemberAddresses(await callNode({ ...call, tls: tls() }));
+      const addresses = parseMemberAddresses(await callJoinAddress({ ...call, tls: tls() }, joinToken));
       this.found = [...addresses.values()];
       onFound(addresses);
       this.#queryError = '';

@@ -1,5 +1,6 @@
 /** Lets a deployment outlive the node that it was started with. */
 import type { ApiResponse } from '@flotilla/shared';
+import { exposesToken } from '../../../client/index.ts';
 import type { ApiContext } from '../../../command-base/index.ts';
 
 const SPARE_SERVERS_MAX_COUNT = 5;
@@ -16,6 +17,7 @@ export async function addSpareServers(context: ApiContext, members: readonly Mem
   await Promise.allSettled(
     spares.map(async ({ api, incarnation }) => {
       const server = new URL(`${servers[0]?.protocol}//${api}`);
+      if (client.token && exposesToken(server)) return;
       const spare = server.protocol === 'https:' ? client.withServer(server) : clientOf(api);
       const { node } = await spare.once('GET /v1/status');
       if (node.incarnation === incarnation) client.addServer(server);
