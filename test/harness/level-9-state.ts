@@ -17,7 +17,7 @@ const APP_HOST = 'store.test';
 const BLOCKED_ADDRESS = '127.0.0.77';
 const BLOCK_MS = 86_400_000;
 /** Nothing listens here, so the messages stay in the outbox. That also holds for a node that opens a recording. */
-const DEAD_WEBHOOK = 'http://127.0.0.1:9/';
+export const DEAD_WEBHOOK = 'http://127.0.0.1:9/';
 
 export class Level9State {
   #queuedId = '';
@@ -27,7 +27,7 @@ export class Level9State {
     await this.#configure(node);
     const { address } = (await node.call('GET', '/v1/pools/api/backends/b1')).body;
     const app = { hosts: [APP_HOST], httpPort: WEB_PORT, health: TEST_HEALTH, backends: [address] };
-    await write(node, 'PUT', 'apps/store', app);
+    await write(node, 'PUT', 'apps/store?takeOver=true', app);
     await write(node, 'PUT', 'apps/store?wait=all', { ...app, filters: [{ type: 'deny', when: { path: '/denied' } }] });
     await changeBlock(node, 'blocks', { ttlMs: BLOCK_MS, reason: 'kept' });
     // The pools without live backends become lasting problems.

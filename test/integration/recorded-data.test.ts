@@ -30,10 +30,12 @@ const VOLATILE_FIELDS = {
   leases: 'renewed',
   providers: 'state error since',
   sites: 'isCutOff names contact problems unconfirmedBy readyNodes requestsPerSecond connections',
+  tokens: 'lastUsedAt usesSince',
 };
-/** A restore ends the active guards, and removes the members together with what their providers have found. */
+/** A restore ends the active guards and shifts, and removes the members together with what their providers have found. */
 const VOLATILE_IN_RESTORE = {
   ...VOLATILE_FIELDS,
+  deployments: 'status reason endedAt',
   guards: `${VOLATILE_FIELDS.guards} status doubt evidence endedAt`,
   providers: 'items',
 };
@@ -45,8 +47,6 @@ const UNRECORDED_TABLES = [
   // These need several nodes, a virtual address, a restore, learned cookies, or resources from Kubernetes.
   ...['absentMembers', 'allocations', 'cookiePools', 'listenerFailures', 'machines', 'rejections', 'standings'],
   'tokenOffsets',
-  // These are newer than the previous release.
-  ...['apiTokens', 'backendReleases', 'cachePurges', 'deployments', 'formerTokens', 'openDeployments', 'scopedItems'],
 ];
 
 describe.each(Object.values(RELEASES))('the recording of $version', (release) => {
@@ -153,7 +153,7 @@ async function expectWorking(node: ClusterNode, { level }: Release): Promise<voi
   await node.waitReady();
   const route = { match: { path: '/new' }, redirect: { path: '/written', status: 308 } };
   const { routes } = (await node.call('GET', '/v1/listeners/web')).body;
-  await write(node, 'PATCH', 'listeners/web?wait=all&changeApps=store', { routes: [route, ...routes] });
+  await write(node, 'PATCH', 'listeners/web?wait=all&changeApps=store,news', { routes: [route, ...routes] });
   expect((await apiOf(`http://127.0.0.1:${node.webPort}`)('GET', '/new')).status).toBe(308);
   // Before level 5, the secure listener has no filters and only a pool without live backends.
   expect((await send(node, '/staff')).status).toBe(level >= 5 ? 401 : 503);

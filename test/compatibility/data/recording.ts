@@ -30,8 +30,10 @@ const EXTERNAL_LOG_LEVEL = 4;
 const COMPRESSION = { params: { [constants.ZSTD_c_compressionLevel]: 19 } };
 const TAR_MAX_BYTES = 2 ** 28;
 /** The routes that report stored data which `readStoredState` does not cover. */
-const LISTS =
-  'acme/certificates applied-commit apps blocks config/inputs discoveries guards leases providers sites'.split(' ');
+const LISTS = [
+  ...'acme/certificates applied-commit apps blocks config/inputs deployments discoveries'.split(' '),
+  ...'guards leases providers sites tokens'.split(' '),
+];
 
 export const logsOf = ({ level }: Release): Log[] =>
   level >= EXTERNAL_LOG_LEVEL ? ['built-in', 'dynamodb'] : ['built-in'];
