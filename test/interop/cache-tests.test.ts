@@ -15,6 +15,8 @@ const ROOT =
 const ENGINE = existsSync(join(ROOT, 'test-engine')) ? join(ROOT, 'test-engine') : ROOT;
 const IS_PACKAGE = ENGINE === ROOT;
 const OPTIMAL_MIN_COUNT = IS_PACKAGE ? 66 : 85;
+/** These optimal tests store the response to a request with credentials. */
+const NEED_TRUST = ['other-authorization-public', 'other-authorization-smaxage'];
 
 /** The required tests that may fail. docs/filters/cache.md gives the reasons. */
 const DEVIATIONS = /^headers-store-(Set-Cookie2?|Transfer-Encoding)$/;
@@ -28,7 +30,7 @@ interface Case {
   readonly browser_only?: boolean;
 }
 
-async function runSuite(): Promise<Record<string, unknown>> {
+async function runSuite(trustBackend: boolean): Promise<Record<string, unknown>> {
   const [port = 0] = await freePorts(1);
   const scratch = new Scratch();
   onTestFinished(() => scratch.remove());
@@ -44,7 +46,7 @@ async function runSuite(): Promise<Record<string, unknown>> {
   );
   onTestFinished(() => server.end());
   await using edge = await Edge.start({
-    listeners: { web: { protocol: 'http', filters: [{ type: 'cache' }] } },
+    listeners: { web: { protocol: 'http', filters: [{ type: 'cache', trustBackend }] } },
     pools: { origin: { ports: [port] } },
   });
   const env = { npm_config_base: `http://127.0.0.1:${edge.port('web')}`, npm_package_config_id: '' };
@@ -53,20 +55,27 @@ async function runSuite(): Promise<Record<string, unknown>> {
   return JSON.parse(stdout);
 }
 
-it('passes the required tests except for the listed deviations, and most optimal ones', async () => {
-  const results = await runSuite();
-  const suites: { tests: Case[] }[] = (await import(join(ROOT, 'tests/index.mjs'))).default;
-  const cases = suites.flatMap(({ tests }) => tests).filter((each) => each.browser_only !== true);
-  // As on the suite's own page of results, a test counts only if those that it depends on have passed.
-  const passes = (id: string): boolean =>
-    results[id] === true && (cases.find((each) => each.id === id)?.depends_on ?? []).every(passes);
-  const idsOf = (wanted: string): string[] =>
-    cases.filter(({ kind = 'required' }) => kind === wanted).map(({ id }) => id);
-  const [required, optimal] = [idsOf('required'), idsOf('optimal')];
-  const score = (ids: string[]): string => `${ids.filter(passes).length} of ${ids.length}`;
-  console.log(`passed ${score(required)} required tests and ${score(optimal)} optimal ones`);
+it.each([false, true])(
+  'passes the required tests except for the listed deviations, and most optimal ones (trustBackend %s)',
+  async (trustBackend) => {
+    const results = await runSuite(trustBackend);
+    const suites: { tests: Case[] }[] = (await import(join(ROOT, 'tests/index.mjs'))).default;
+    const cases = suites.flatMap(({ tests }) => tests).filter((each) => each.browser_only !== true);
+    // As on the suite's own page of results, a test counts only if those that it depends on have passed.
+    const passes = (id: string): boolean =>
+      results[id] === true && (cases.find((each) => each.id === id)?.depends_on ?? []).every(passes);
+    const idsOf = (wanted: string): string[] =>
+      cases.filter(({ kind = 'required' }) => kind === wanted).map(({ id }) => id);
+    const [required, optimal] = [idsOf('required'), idsOf('optimal')];
+    const score = (ids: string[]): string => `${ids.filter(passes).length} of ${ids.length}`;
+    console.log(`passed ${score(required)} required tests and ${score(optimal)} optimal ones`);
 
-  const failed = required.filter((id) => !passes(id) && !DEVIATIONS.test(id) && !(IS_PACKAGE && OUTDATED.test(id)));
-  expect(failed.map((id) => `${id}: ${JSON.stringify(results[id])}`).join('\n')).toBe('');
-  expect(optimal.filter(passes).length).toBeGreaterThanOrEqual(OPTIMAL_MIN_COUNT);
-}, 180_000);
+    const failed = required.filter((id) => !passes(id) && !DEVIATIONS.test(id) && !(IS_PACKAGE && OUTDATED.test(id)));
+    expect(failed.map((id) => `${id}: ${JSON.stringify(results[id])}`).join('\n')).toBe('');
+    expect(NEED_TRUST.filter(passes)).toEqual(trustBackend ? NEED_TRUST : []);
+    expect(optimal.filter((id) => passes(id) || NEED_TRUST.includes(id)).length).toBeGreaterThanOrEqual(
+      OPTIMAL_MIN_COUNT,
+    );
+  },
+  180_000,
+);

@@ -7,12 +7,15 @@ import { ageMs, type Directives, durationMs, parseDirectives, targetedDirectives
 export type CacheConfig = FilterConfigOf<'cache'>;
 export type Miss = keyof typeof CACHE_MISSES;
 
-/** How personal a request is. A stored response serves the requests up to its own `audience`. */
+/** How personal a request is. A stored response is served to the requests up to its own `audience`. */
 export const AUDIENCE = { anonymous: 0, cookies: 1, credentials: 2 } as const;
 export type Audience = (typeof AUDIENCE)[keyof typeof AUDIENCE];
 
 export interface Freshness {
   readonly audience: Audience;
+  /** What the response owes to the filter: whether it needs `trustBackend`, and the `lifetimeMs` that it got, or 0. */
+  readonly needsTrust: boolean;
+  readonly configuredMs: number;
   /** When the response had the age 0, and when it becomes stale, by the clock that the threads share. */
   readonly bornMs: number;
   readonly expiresMs: number;
@@ -46,11 +49,22 @@ const UNSTORED_STATUSES = new Set([206, 304, 412, 416]);
 const GENERATED = new Set(['*', 'x-forwarded-for', 'x-real-ip', 'forwarded', 'x-request-id', 'traceparent']);
 const VARY_MAX_COUNT = 32;
 
-export function judge(head: ResponseHead, fetch: Fetch): Freshness | Miss {
+/** Whether any response to such a request can be stored. Frameworks allow sharing by themselves, even for protected pages. */
+export const mayFill = (audience: Audience, { trustBackend }: CacheConfig): boolean =>
+  audience === AUDIENCE.anonymous || trustBackend === true;
+
+/** Whether a stored response may be given to a request. The filter may have become stricter since it was stored. */
+export const mayServe = (stored: Freshness, audience: Audience, config: CacheConfig): boolean =>
+  stored.audience >= audience &&
+  stored.configuredMs <= config.lifetimeMs &&
+  (!stored.needsTrust || config.trustBackend === true);
+
+/** `edited` is the head as the route and the filters leave it. */
+export function judge(head: ResponseHead, edited: ResponseHead, fetch: Fetch): Freshness | Miss {
   const general = parseDirectives(head.field('cache-control'));
   const targeted = targetedDirectives(head);
   const directives = targeted ?? general;
-  const refusal = general.has('private') ? 'private' : refusalOf(head, directives);
+  const refusal = general.has('private') ? 'private' : (refusalOf(head, directives) ?? editedRefusal(head, edited));
   if (refusal !== null) return refusal;
   const vary = varyOf(head);
   // A login filter consumes the credentials, so the key could not contain them.
@@ -65,14 +79,20 @@ export function judge(head: ResponseHead, fetch: Fetch): Freshness | Miss {
   const lifetimeMs = stated ?? configured;
   // A validator can be the same for all users although the page is not, so a page without a lifetime counts as personal.
   const audience = isPublic ? AUDIENCE.credentials : (stated ?? 0) > 0 ? AUDIENCE.cookies : AUDIENCE.anonymous;
-  if (fetch.audience > audience) return fetch.audience === AUDIENCE.cookies ? 'cookie' : 'credentials';
-  if (fetch.startsSession && !isPublic) return 'set-cookie';
+  // Express sends `public, max-age=0` with protected files, and relies on being asked each time.
+  const isTrusted = fetch.config.trustBackend === true && lifetimeMs > 0;
+  if (fetch.audience > (isTrusted ? audience : AUDIENCE.anonymous))
+    return fetch.audience === AUDIENCE.cookies ? 'cookie' : 'credentials';
+  // A page that varies with cookies can contain a token that is useless without the cookie, as Django's forms do.
+  if (fetch.startsSession && !(isTrusted && isPublic && !vary.includes('cookie'))) return 'set-cookie';
 
   const mustRevalidate = ['no-cache', 'must-revalidate', 'proxy-revalidate'].some((name) => directives.has(name));
   const apparentMs = fetch.wallMs - 1_000 - httpDateMs(head.field('date')) || 0;
   const bornMs = Math.min(fetch.sentMs - ageMs(head), fetch.nowMs - apparentMs);
   const freshness = {
     audience,
+    needsTrust: fetch.audience !== AUDIENCE.anonymous || fetch.startsSession,
+    configuredMs: stated === undefined ? configured : 0,
     bornMs,
     expiresMs: bornMs + lifetimeMs,
     whileRevalidateMs: mustRevalidate ? 0 : (durationMs(directives, 'stale-while-revalidate') ?? 0),
@@ -88,9 +108,13 @@ export function judge(head: ResponseHead, fetch: Fetch): Freshness | Miss {
 }
 
 /** Returns how long after its expiry a response may replace an error. */
-export function staleIfErrorMs({ ifError }: Freshness, { staleIfErrorMs: configured }: CacheConfig): number {
-  if (typeof ifError === 'number') return Math.max(ifError, configured ?? 0);
-  return ifError === 'never' ? 0 : (configured ?? (ifError === null ? STALE_IF_ERROR_DEFAULT_MS : 0));
+export function staleIfErrorMs(
+  { ifError, whileRevalidateMs }: Freshness,
+  { staleIfErrorMs: configured }: CacheConfig,
+): number {
+  if (ifError === 'never') return 0;
+  const defaultMs = ifError === null ? STALE_IF_ERROR_DEFAULT_MS : 0;
+  return Math.max(whileRevalidateMs, typeof ifError === 'number' ? ifError : 0, configured ?? defaultMs);
 }
 
 const hasValidator = (head: ResponseHead): boolean => (head.field('etag') ?? head.field('last-modified')) !== undefined;

@@ -7,6 +7,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { type FilterConfig, type FilterResult, identityHeadersOf } from '@flotilla/shared';
 import { ERROR } from '../message/errors.ts';
+import type { Field } from '../message/field.ts';
 import { errorReply, type Reply } from '../message/reply.ts';
 import { isAccessRule, type RouteQuery } from '../routing/readings.ts';
 import type { BodyReader } from './body-reader.ts';
@@ -76,7 +77,13 @@ export class FilterChain {
 
   /** True if a filter has identified the client. A plug-in may have done that too. */
   get hasLogin(): boolean {
-    return this.#active.some(({ step: { config } }) => config.type === 'plugin' || identityHeadersOf(config) !== null);
+    return this.#withBranches().some(
+      ({ step: { config } }) => config.type === 'plugin' || identityHeadersOf(config) !== null,
+    );
+  }
+
+  get hasPlugin(): boolean {
+    return this.#withBranches().some(({ step }) => step.config.type === 'plugin');
   }
 
   /** Runs the `onRequest` hooks that have not run yet. */
@@ -153,6 +160,14 @@ export class FilterChain {
     }
     this.droppedFromResponse = response?.headers.dropped;
     return response;
+  }
+
+  /** Returns the fields of a response after the `headers` filters. Unlike other filters, those can run any number of times. */
+  previewFields(status: number, fields: readonly Field[]): readonly Field[] {
+    const response = new ResponseView({ status, reason: '', bodyBytes: -1, fields, body: null }, this.request.method);
+    for (const { step, instance, state } of this.#active.toReversed())
+      if (step.config.type === 'headers') instance.filter.onResponse?.(this.request, response, state);
+    return response.headers.edited();
   }
 
   /** Ignores the result of a filter that is still waiting. */

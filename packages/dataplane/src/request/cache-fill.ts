@@ -4,16 +4,19 @@ import { Entry, headOf, latestIndex, type Origin, type Stored, storedFields } fr
 import { MARK, type Mark } from '../cache/key-marks.ts';
 import { AUDIENCE, type CacheConfig, type Freshness, judge, type Miss, withdrawsPage } from '../cache/policy.ts';
 import { hashOf, type ResponseCache } from '../cache/response-cache.ts';
+import type { FilterChain } from '../filter/chain.ts';
 import { BodyParts } from '../message/body-parts.ts';
 import { foldName } from '../message/field-names.ts';
 import { fieldOf } from '../message/field.ts';
-import type { ResponseHead } from '../message/head.ts';
+import { ResponseHead } from '../message/head.ts';
 import { FIELD } from '../message/known-fields.ts';
-import type { Backend, Pool } from '../routing/table.ts';
+import { withoutFields } from '../message/select-fields.ts';
+import type { Backend, Pool, RouteTable } from '../routing/table.ts';
 import type { BodyFraming } from '../upstream/user.ts';
 import { isStreaming } from './buffered-request.ts';
 import type { CacheKey } from './cache-key.ts';
 import type { Exchange } from './exchange.ts';
+import { routeEdits } from './route-edits.ts';
 
 /** The mark of a fetch whose thread has died ends after this time. */
 const FETCH_MAX_MS = 30_000;
@@ -53,6 +56,8 @@ export class CacheFill {
   readonly #lookup: Lookup;
   readonly #stale: Entry | null;
   readonly #origin: Origin;
+  /** The exchange forgets its filters when it ends, and a fetch in the background lasts longer. */
+  readonly #filters: FilterChain | null;
   readonly #sentMs: number;
   /** The hash of the marks for this request, and whether it has the mark `fetching`. */
   readonly #hash: number;
@@ -70,6 +75,7 @@ export class CacheFill {
     const purgeIndex = latestIndex(exchange.engine.context.table().cachePurges);
     this.#lookup = lookup;
     this.#stale = stale;
+    this.#filters = exchange.filters;
     this.#origin = {
       host,
       path,
@@ -99,7 +105,7 @@ export class CacheFill {
     const { cache, pool, exchange } = this.#lookup;
     this.#drop();
     if (source === 'other') return this.refuse('other-backend');
-    const freshness = this.judge(head, source === 'backup');
+    const freshness = this.#judge(head, source === 'backup');
     const mark = isFailureStatus(head.status) ? MARK.failing : undefined;
     if (typeof freshness === 'string') {
       if (source === 'pool') this.#withdraw(head.status);
@@ -156,7 +162,7 @@ export class CacheFill {
       old.body.length,
     );
     merged.connectionNames = head.connectionNames;
-    const freshness = this.judge(merged, false);
+    const freshness = this.#judge(merged, false);
     const entry = new Entry(this.#describe(merged, typeof freshness === 'string' ? old.stored : freshness), old.body);
     if (typeof freshness === 'string') {
       this.#withdraw(old.stored.status);
@@ -165,10 +171,14 @@ export class CacheFill {
     return entry;
   }
 
-  judge(head: ResponseHead, isFromBackup: boolean): Freshness | Miss {
+  /** Every response passes this check before it is stored, whether or not it is sent to a client. */
+  #judge(head: ResponseHead, isFromBackup: boolean): Freshness | Miss {
     const { exchange, key, config } = this.#lookup;
     const session = this.#sessionHeader();
-    return judge(head, {
+    const { drop, add } = routeEdits((exchange.route as RouteTable).spec).response;
+    const fields = withoutFields(head.fields, drop).concat(add);
+    const edited = new ResponseHead(head.status, '', this.#filters?.previewFields(head.status, fields) ?? fields);
+    return judge(head, edited, {
       audience: key.audience,
       // A backup often serves an apology under every path.
       config: isFromBackup ? { ...config, lifetimeMs: 0 } : config,

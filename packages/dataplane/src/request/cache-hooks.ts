@@ -9,7 +9,7 @@ export interface CacheHooks {
   readonly event: CacheEvent | null;
   /** While this is true, the client must not slow the backend down, because other requests may be waiting. */
   readonly isStoring: boolean;
-  /** Returns the fields for the backend. A stale entry replaces the client's conditions, which are evaluated afterwards. */
+  /** Returns the fields for the backend, without ignored cookies. A stale entry replaces the client's conditions, which are evaluated afterwards. */
   requestFields(fields: readonly Field[]): readonly Field[];
   /** Returns true if the client gets a stored response, and none of the backend's. */
   responseHead(head: ResponseHead, framing: BodyFraming): boolean;

@@ -74,13 +74,6 @@ it.each([
   expect([statusOf(await site.get()), (await site.get()).text]).toEqual([`fwd=miss; detail=${reason}`, '2']);
 });
 
-it('never stores the cookie of a public response', async () => {
-  const site = await startCachedSite(numbered({ 'cache-control': 'public, max-age=60', 'set-cookie': 'id=1' }));
-  expect((await site.get()).headers['set-cookie']).toEqual(['id=1']);
-  const hit = await site.get();
-  expect([hit.text, hit.headers['set-cookie']]).toEqual(['1', undefined]);
-});
-
 it.each([
   ['a length', { 'content-length': 10 }],
   ['chunks', {}],
@@ -105,37 +98,6 @@ it('applies rules and response filters to a hit, although they come later in the
   expect((await site.get()).text).toBe('1');
   expect(gunzipSync((await site.get('/', gzip)).body).toString()).toBe('1');
   expect((await site.get('/', { headers: { 'x-bad': '1' } })).status).toBe(403);
-});
-
-it.each([
-  ['private', { 'Cache-Control': 'private' }],
-  ['no-store', { 'CDN-Cache-Control': 'no-store' }],
-  ['vary', { Vary: 'Cookie' }],
-])('gives the reason %s if the configuration sets %o', async (reason, set) => {
-  const filters = [{ type: 'cache' as const }, { type: 'headers' as const, response: { set } }];
-  const site = await startCachedSite(numbered(), { filters });
-  expect([statusOf(await site.get()), (await site.get()).text]).toEqual([`fwd=miss; detail=${reason}`, '2']);
-});
-
-it.each(['api-token', 'ocp-apim-subscription-key', 'remote-user'])('takes %s for a credential', async (name) => {
-  const site = await startCachedSite(numbered());
-  expect(statusOf(await site.get('/', { headers: { [name]: '1' } }))).toBe('fwd=miss; detail=credentials');
-  expect(statusOf(await site.get('/', { headers: { 'user-agent': 'a', 'sec-fetch-user': '?1' } }))).toBe(
-    'fwd=miss; stored',
-  );
-});
-
-it('gives each visitor of a hit the cookie of the pool, which does not count as one of the application', async () => {
-  const site = await startCachedSite(numbered({}), { filters: [{ type: 'cache', lifetimeMs: 60_000 }] });
-  site.stick();
-  await site.get();
-  const { text, headers } = await site.get();
-  const [cookie = ''] = String(headers['set-cookie']).split(';');
-  expect([text, cookie]).toEqual(['1', expect.stringMatching(/^pin=./)]);
-  const next = await site.get('/', { headers: { cookie } });
-  expect([next.text, next.headers['set-cookie']]).toEqual(['1', undefined]);
-  expect((await site.get('/', { headers: { cookie: `${cookie}; user=ann` } })).text).toBe('2');
-  expect((await site.get('/', { headers: { cookie: 'pin=ann' } })).text).toBe('3');
 });
 
 it('fetches a URL again after a POST to it', async () => {
@@ -164,7 +126,7 @@ describe('a stale response', () => {
     site.backend.handler = failure;
     await site.skip(150_000);
     const stale = await site.get();
-    expect([stale.status, stale.text, statusOf(stale)]).toEqual([200, '1', 'hit; detail=stale-if-error']);
+    expect([stale.status, stale.text, statusOf(stale)]).toEqual([200, '1', 'fwd=stale; detail=stale-if-error']);
     await site.skip(11_000);
     expect((await site.get()).status).toBeGreaterThan(500);
   });

@@ -5,7 +5,7 @@
 import type { CacheEvent } from '@flotilla/shared';
 import { covers, type Entry } from '../cache/entry.ts';
 import { MARK } from '../cache/key-marks.ts';
-import { editedRefusal, staleIfErrorMs } from '../cache/policy.ts';
+import { type CacheConfig, editedRefusal, mayFill, mayServe, staleIfErrorMs } from '../cache/policy.ts';
 import { hashOf, type ResponseCache } from '../cache/response-cache.ts';
 import { cacheStatus, hitHead, servedPart, statusFields } from '../cache/stored-head.ts';
 import { readConditions } from '../message/conditions.ts';
@@ -16,8 +16,9 @@ import type { Pool } from '../routing/table.ts';
 import type { BodyFraming } from '../upstream/user.ts';
 import { CacheFill, cacheNowMs, isFailureStatus, type Lookup, sourceOf, urlHashOf } from './cache-fill.ts';
 import type { CacheHooks } from './cache-hooks.ts';
-import { CacheKey, type CacheRoute, configFor } from './cache-key.ts';
-import { refresh, withValidators } from './cache-refresh.ts';
+import { CacheKey } from './cache-key.ts';
+import { fetchFields, refresh } from './cache-refresh.ts';
+import { type CacheRoute, configFor } from './cache-route.ts';
 import { keepInPool } from './choose-backend.ts';
 import type { Exchange } from './exchange.ts';
 import { STATE } from './states.ts';
@@ -42,6 +43,7 @@ export class CachedRequest implements CacheHooks {
   readonly #exchange: Exchange;
   readonly #host: CacheHost;
   readonly #pool: Pool;
+  #config: CacheConfig | null = null;
   #event: CacheEvent | null = null;
   #lookup: Lookup | null = null;
   /** The entry that was found, although it could not be served at once. */
@@ -71,11 +73,11 @@ export class CachedRequest implements CacheHooks {
   start(route: CacheRoute): void {
     const [exchange, pool] = [this.#exchange, this.#pool];
     const { cache } = exchange.engine;
-    const config = configFor(route, exchange, pool);
+    const config = (this.#config = configFor(route, exchange, pool));
     if (config === null) return this.#host.forward(pool);
     if (exchange.method !== 'GET' && exchange.method !== 'HEAD') return this.#pass('method');
     if (cache === null) return this.#pass('no-memory');
-    const key = new CacheKey(exchange, route, pool);
+    const key = new CacheKey(exchange, route, pool, config);
     if (!key.isCacheable) return this.#pass('request');
     this.#look((this.#lookup = { exchange, cache, key, pool, config, found: null }));
   }
@@ -86,13 +88,13 @@ export class CachedRequest implements CacheHooks {
   }
 
   #look(lookup: Lookup): void {
-    const { exchange, cache, key } = lookup;
+    const { exchange, cache, key, config } = lookup;
     const purges = exchange.engine.context.table().cachePurges;
     const nowMs = cacheNowMs(exchange);
     const first = cache.get(key.text, purges);
     const text = first?.stored.status === 0 ? key.variant(exchange, first.stored.vary) : key.text;
     const found = first?.stored.status === 0 ? cache.get(text, purges) : first;
-    const entry = found !== null && found.stored.audience >= key.audience ? found : null;
+    const entry = found !== null && mayServe(found.stored, key.audience, config) ? found : null;
     const staleMs = entry === null || isOverwritten(cache, entry) ? Infinity : nowMs - entry.stored.expiresMs;
     if (entry !== null && staleMs < 0) return this.#serve(entry, 'hit');
     const url = { host: exchange.host, path: exchange.path, pool: this.#pool.spec.name };
@@ -101,13 +103,15 @@ export class CachedRequest implements CacheHooks {
     this.#stale = entry;
     lookup.found = found;
     const mark = cache.marks.get(this.#hash, nowMs);
-    if (entry !== null && staleMs < entry.stored.whileRevalidateMs) {
+    const canFill = mayFill(key.audience, config);
+    // A stale response needs a request that can refresh it. A plug-in would not see a response in the background.
+    if (entry !== null && staleMs < entry.stored.whileRevalidateMs && canFill && exchange.filters?.hasPlugin !== true) {
       if (mark !== MARK.failing) refresh(lookup, this.#hash, entry);
       return this.#serve(entry, 'stale-while-revalidate');
     }
     if (mark === MARK.failing && this.serveInsteadOfError()) return;
-    if (mark === MARK.fetching) return this.#wait(lookup, first !== null);
-    this.#fetch(lookup, mark === MARK.none);
+    if (canFill && mark === MARK.fetching) return this.#wait(lookup, first !== null);
+    this.#fetch(lookup, canFill && mark === MARK.none);
   }
 
   #fetch(lookup: Lookup, mayLead: boolean): void {
@@ -148,8 +152,7 @@ export class CachedRequest implements CacheHooks {
   // ---- events of the fetch ----
 
   requestFields(fields: readonly Field[]): readonly Field[] {
-    const validated = this.#fill?.validated ?? null;
-    return validated === null ? fields : withValidators(fields, validated);
+    return this.#config === null ? fields : fetchFields(fields, this.#config, this.#fill?.validated ?? null);
   }
 
   responseHead(head: ResponseHead, framing: BodyFraming): boolean {
@@ -168,21 +171,14 @@ export class CachedRequest implements CacheHooks {
 
   responseEdited(head: ResponseHead, fields: Field[]): void {
     if (this.#isServed) return;
-    if (this.#fill !== null && this.#lookup !== null) this.#reconsider(this.#fill, this.#lookup, head, fields);
+    // A plug-in can make a page private too, and the fill cannot foresee that.
+    const refusal = this.isStoring ? editedRefusal(head, new ResponseHead(head.status, '', fields)) : null;
+    if (refusal !== null) this.#fill?.refuse(refusal);
     const { event } = this;
     if (event === null) return;
     const reason =
       this.#lookup === null ? (event === 'method' ? 'method' : 'bypass') : this.#stale === null ? 'miss' : 'stale';
     fields.push(cacheStatus(`fwd=${reason}; ${event === 'stored' ? 'stored' : `detail=${event}`}`));
-  }
-
-  /** An operator can make a page private too. */
-  #reconsider(fill: CacheFill, lookup: Lookup, head: ResponseHead, fields: readonly Field[]): void {
-    const refusal = editedRefusal(head, new ResponseHead(head.status, '', fields));
-    if (refusal !== null) return fill.isStoring ? fill.refuse(refusal) : undefined;
-    const isPassing = lookup.cache.marks.get(this.#hash, cacheNowMs(this.#exchange)) === MARK.passing;
-    if (fill.event === 'status' && !isPassing && isWorthFetching(fill, head, lookup.cache))
-      refresh(lookup, this.#hash, null);
   }
 
   content(buffer: Buffer, start: number, end: number): void {
@@ -237,8 +233,10 @@ export class CachedRequest implements CacheHooks {
     if (exchange.pool === null) keepInPool(exchange, this.#pool);
     if (event === 'hit' && !hasConditions) return this.#host.replay(hitHead(entry, nowMs), entry.body);
     const conditions = hasConditions ? readConditions((name) => exchange.header(name), exchange.method) : null;
+    // RFC 9211 §2.1 reserves `hit` for a request that was not forwarded.
+    const source = exchange.backend === null ? 'hit' : 'fwd=stale';
     const status =
-      event === 'hit' ? 'hit' : event === 'revalidated' ? 'fwd=stale; fwd-status=304' : `hit; detail=${event}`;
+      event === 'hit' ? 'hit' : event === 'revalidated' ? 'fwd=stale; fwd-status=304' : `${source}; detail=${event}`;
     const { head, body } = servedPart(entry, conditions, [...statusFields(entry, nowMs, status), ...added]);
     this.#host.replay(head, body);
   }
@@ -257,12 +255,4 @@ function invalidate({ engine, host, head }: Exchange, response: ResponseHead): v
     const url = URL.parse(response.field(name) ?? '', `http://${host}${head.target}`);
     if (url?.hostname === host) marks?.countWrite(urlHashOf(host, url.pathname + url.search));
   }
-}
-
-/** Clients that all have a copy, or that ask for parts, would otherwise never fill the cache. */
-function isWorthFetching(fill: CacheFill, head: ResponseHead, { bodyMaxBytes }: ResponseCache): boolean {
-  const totalBytes = head.status === 304 ? 0 : Number(/\/(\d+)$/.exec(head.field('content-range') ?? '')?.[1]);
-  if (!(totalBytes <= bodyMaxBytes) || head.status >= 400) return false;
-  const whole = fill.judge(new ResponseHead(200, '', head.fields), true);
-  return typeof whole !== 'string' && whole.expiresMs > whole.bornMs;
 }

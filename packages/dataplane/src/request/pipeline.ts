@@ -18,7 +18,7 @@ import type { Pool } from '../routing/table.ts';
 import { accept, isBlockedBehindProxy } from './accept.ts';
 import { Attempt, type AttemptHost } from './attempt.ts';
 import { BufferedRequest, shouldBuffer } from './buffered-request.ts';
-import { cacheRouteOf } from './cache-key.ts';
+import { cacheRouteOf } from './cache-route.ts';
 import { CachedRequest, type CacheHost } from './cached-request.ts';
 import { chooseFirstBackend, RequestSelector } from './choose-backend.ts';
 import type { ClientSide } from './client.ts';

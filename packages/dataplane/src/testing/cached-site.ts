@@ -58,6 +58,9 @@ export async function startCachedSite(handler: Handler, listener: Partial<Listen
       for (const proxy of proxies)
         proxy.replace({ ...snapshot, pools: snapshot.pools.map((pool) => ({ ...pool, affinity })) });
     },
+    setFilters(filters: NonNullable<ListenerInput['filters']>): void {
+      for (const proxy of proxies) proxy.replace(configuredSnapshot({ ...full, filters }, options));
+    },
     purge(purge: Omit<CachePurge, 'index'>): void {
       cachePurges.push({ ...purge, index: cachePurges.length + 1 });
       for (const proxy of proxies)
