@@ -116,6 +116,25 @@ it.each([
   expect(requests).toHaveLength(1);
 });
 
+it.each([
+  ['OK', null],
+  ['OK (not found)', 'the receiver has no check with this URL'],
+  ['OK (rate limited)', 'the receiver has ignored the call because of its rate limit'],
+])('reads the outcome from the body %j that Healthchecks sends with status 200', async (body, error) => {
+  const { host } = await receiver(
+    (response) => void response.write(body.slice(0, 2), () => response.end(body.slice(2))),
+  );
+  expect(await send({ url: `http://${host}/ping`, format: 'heartbeat' }, about(POOL), NEVER)).toEqual({ error });
+});
+
+it.each([
+  ['breaks off', (response: ServerResponse) => void response.write('OK', () => response.destroy())],
+  ['never ends', (response: ServerResponse) => void response.write('x'.repeat(1_000))],
+])('accepts status 200 with a body that %s', async (_title, respond) => {
+  const { host } = await receiver(respond);
+  expect(await send({ url: `http://${host}/`, format: 'json' }, about(POOL), NEVER)).toEqual({ error: null });
+});
+
 it('describes failures without any part of the URL', async () => {
   const { host } = await receiver(() => undefined);
   const [port] = await freePorts(1);

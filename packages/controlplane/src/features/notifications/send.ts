@@ -20,6 +20,13 @@ const NETWORK_ERRORS: Readonly<Record<string, string>> = {
   EAI_AGAIN: 'name not found',
 };
 
+/** Healthchecks.io reports these failures in the body of a response with status 200. */
+const FAILURE_BODIES = new Map([
+  ['OK (not found)', 'the receiver has no check with this URL'],
+  ['OK (rate limited)', 'the receiver has ignored the call because of its rate limit'],
+]);
+const BODY_START_CHARS = 32;
+
 export interface SendResult {
   /** Null if the receiver accepted the message. */
   readonly error: string | null;
@@ -45,12 +52,26 @@ export async function send(
   try {
     const request = { method, headers: { ...headers, 'user-agent': 'flotilla' }, body, signal };
     const response = await openRequest(parsed, { ...request, agent: false });
+    const failure = response.statusCode === 200 ? FAILURE_BODIES.get(await startOf(response)) : undefined;
     response.destroy();
-    return resultOf(response);
+    return failure === undefined ? resultOf(response) : { error: failure };
   } catch (error) {
     const { code = 'invalid URL' } = error as NodeJS.ErrnoException;
     return { error: NETWORK_ERRORS[code] ?? `the request failed (${code})` };
   }
+}
+
+async function startOf(response: IncomingMessage): Promise<string> {
+  let text = '';
+  try {
+    for await (const chunk of response.setEncoding('latin1') as AsyncIterable<string>) {
+      text += chunk;
+      if (text.length >= BODY_START_CHARS) break;
+    }
+  } catch {
+    // The receiver has sent its status, so treating a broken body as a failure would deliver the message twice.
+  }
+  return text.trim();
 }
 
 function resultOf({ statusCode: status = 0, headers }: IncomingMessage): SendResult {
