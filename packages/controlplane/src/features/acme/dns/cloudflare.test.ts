@@ -67,6 +67,22 @@ it('publishes the record at the target of a CNAME', async () => {
   expect([...outcome(), ...names]).toEqual(['valid', 1, ['Target.shop.test'], 'target.shop.test']);
 });
 
+it('finds an international zone, and follows and removes records with Unicode names', async () => {
+  const zone = 'xn--bcher-kva.test';
+  api.records.clear();
+  api.records.set('alias', { type: 'CNAME', name: `_acme-challenge.${zone}`, content: 'ziel.bücher.test' });
+  provide('edit', zone);
+  acme.put('shop', { domains: [`*.${zone}`] });
+  await acme.after();
+  expect(outcome()).toEqual(['valid', 1, ['ziel.bücher.test']]);
+});
+
+it('does not send the token to the target of a redirect', async () => {
+  replyOnce('GET', { status: 307, headers: { location: `${api.apiUrl}/zones` }, body: '' });
+  await acme.after();
+  expect([acme.view()?.fault, api.methods]).toEqual([expect.stringContaining('status 307'), ['GET']]);
+});
+
 it.each([
   ['a wrong token', 'wrong', 'shop.test', 'Invalid access token (9109)'],
   ['a read-only token', 'read', 'shop.test', 'Authentication error (10000)'],

@@ -1,5 +1,6 @@
 /** Publishes records through version 4 of Cloudflare's API. */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { domainToASCII, domainToUnicode } from 'node:url';
 import { errorText } from '@flotilla/shared';
 import { sendRequest } from '@flotilla/shared/runtime';
 import { absolute } from '@flotilla/shared/schema';
@@ -50,6 +51,9 @@ interface Call {
   readonly signal: AbortSignal;
 }
 
+/** Cloudflare returns international names in Unicode or in their xn-- form, depending on the endpoint. */
+const asciiName = (name: string): string => absolute(domainToASCII(name) || name);
+
 export class CloudflareProvider implements DnsProvider, DnsView {
   readonly #options: Options;
   #zone: Zone | undefined;
@@ -71,7 +75,7 @@ export class CloudflareProvider implements DnsProvider, DnsView {
 
   async aliasOf(name: string, signal: AbortSignal): Promise<string | null> {
     const [alias] = await this.#records('CNAME', name, signal);
-    return alias === undefined ? null : absolute(alias.content);
+    return alias === undefined ? null : asciiName(alias.content);
   }
 
   async nameServersOf(_name: string, signal: AbortSignal): Promise<NameServer[]> {
@@ -82,7 +86,9 @@ export class CloudflareProvider implements DnsProvider, DnsView {
   async #findZone(signal: AbortSignal): Promise<Zone> {
     if (this.#zone !== undefined) return this.#zone;
     const { zone: name } = this.#options;
-    const zones = (await this.#list<Zone>('/zones', { name }, signal)).filter((zone) => zone.name === name);
+    // Zones are found by their Unicode name, unlike records.
+    const listed = await this.#list<Zone>('/zones', { name: domainToUnicode(name) || name }, signal);
+    const zones = listed.filter((zone) => asciiName(zone.name) === name);
     // A zone that has moved to another account remains in the previous one.
     this.#zone = zones.find(({ status }) => status === 'active') ?? zones[0];
     if (this.#zone === undefined) throw providerError(`Cloudflare shows no zone ${name} to this token`);
@@ -96,7 +102,7 @@ export class CloudflareProvider implements DnsProvider, DnsView {
   async #records(type: string, name: string, signal: AbortSignal) {
     type Item = Readonly<Record<'id' | 'type' | 'name' | 'content', string>>;
     const items = await this.#list<Item>(await this.#recordsPath(signal), { type, 'name.exact': name }, signal);
-    return items.filter((item) => item.type === type && absolute(item.name) === name);
+    return items.filter((item) => item.type === type && asciiName(item.name) === name);
   }
 
   async #list<T>(path: string, filter: Readonly<Record<string, string>>, signal: AbortSignal): Promise<T[]> {

@@ -8,11 +8,15 @@ import { once } from 'node:events';
 import { createServer, type IncomingMessage } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
+import { domainToUnicode } from 'node:url';
 import { AUTHORITATIVE_ANSWER, decode, encode } from 'dns-packet';
 import type { StubReply } from './stub-ca.ts';
 
 const PAGE_COUNT = 2;
-const ZONES = ['moved', 'pending', 'active'].map((status) => ({ id: status, name: 'shop.test', status }));
+/** An international zone is found and returned only by its Unicode name. */
+const ZONES = ['shop.test', 'bücher.test'].flatMap((name) =>
+  ['moved', 'pending', 'active'].map((status) => ({ id: status, name, status })),
+);
 
 export function refusal(status: number, code: number, message: string, headers = {}): StubReply {
   return { status, headers, body: { success: false, errors: [{ code, message }], messages: [], result: null } };
@@ -76,15 +80,19 @@ export class MockCloudflare {
     if (!/^Bearer (edit|read)$/.test(headers.authorization ?? '')) return refusal(403, 9109, 'Invalid access token');
     if (method !== 'GET' && headers.authorization !== 'Bearer edit')
       return refusal(403, 10_000, 'Authentication error');
-    if (pathname === '/client/v4/zones') return pageOf(query.get('name') === 'shop.test' ? ZONES : [], query);
+    if (pathname === '/client/v4/zones')
+      return pageOf(
+        ZONES.filter(({ name }) => name === query.get('name')),
+        query,
+      );
     const [path, id = ''] = /^\/client\/v4\/zones\/active\/dns_records(?:\/(.+))?$/.exec(pathname) ?? [];
     if (path === undefined) return refusal(404, 7003, `Could not route to ${pathname}`);
     if (method === 'DELETE')
       return this.records.delete(id) ? success({ id }) : refusal(404, 81_044, 'Record does not exist.');
     const matching = (type: unknown, name: unknown) =>
-      Array.from(this.records, ([key, record]) => ({ id: key, ...record })).filter(
-        (record) => record.type === type && record.name === name,
-      );
+      [...this.records]
+        .filter(([, record]) => record.type === type && record.name === name)
+        .map(([key, record]) => ({ ...record, id: key, name: domainToUnicode(record.name) }));
     if (method === 'GET') return pageOf(matching(query.get('type'), query.get('name.exact')), query);
     const { type, name, content } = JSON.parse(body);
     if (matching(type, name).some((record) => record.content === content))
