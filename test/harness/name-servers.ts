@@ -21,12 +21,14 @@ const recordsOf = (product: Product): string => `
 _acme-challenge.apex TXT foreign
 _acme-challenge.alias CNAME target.other-${product}.test.
 *.wild CNAME wrong.other-${product}.test.
-_acme-challenge.split TXT external`;
+_acme-challenge.split TXT external
+child NS ns`;
 
 /**
  * Each product is the primary of PRODUCT.test, other-PRODUCT.test and lag-PRODUCT.test. The other one is a secondary
  * of the last zone. It starts with a copy, because it would retry a failed first transfer at any time, and changes only
  * after `notify`. BIND's internal view has another PRODUCT.test. Knot also has hook.test.
+ * child.PRODUCT.test is a zone of its own. Both also accept the key `sha224`, with that algorithm.
  */
 export class NameServers {
   readonly folder = mkdtempSync(join(tmpdir(), 'flotilla-dns-'));
@@ -92,14 +94,16 @@ export class NameServers {
 
   #bindConfig(): string {
     const primary = (zone: string, records = '', file = zone): string =>
-      `zone "${zone}" { type primary; file "${this.#zone(file, records)}"; allow-update { key flotilla; }; };`;
+      `zone "${zone}" { type primary; file "${this.#zone(file, records)}"; allow-update { key flotilla; key sha224; }; };`;
     const internal = (zone: string) => primary(zone, '_acme-challenge.split CNAME internal', `internal-${zone}`);
     return `key flotilla { algorithm hmac-sha256; secret "${TSIG_KEY}"; };
+      key sha224 { algorithm hmac-sha224; secret "${TSIG_KEY}"; };
       controls {};
       logging { category default { null; }; };
       options { directory "${this.folder}"; pid-file none; session-keyfile none; recursion no; notify no;
         dnssec-validation no; listen-on port ${this.ports.bind} { ${HOST}; }; allow-transfer { any; }; };
-      view external { match-clients { key flotilla; ${OUTSIDE}; };
+      view external { match-clients { key flotilla; key sha224; ${OUTSIDE}; };
+        ${primary('child.bind.test')}
         ${primary('bind.test', recordsOf('bind'))} ${primary('other-bind.test')} ${primary('lag-bind.test')} };
       view internal { ${internal('bind.test')} ${internal('knot.test')}
         zone "lag-knot.test" { type secondary; file "${this.#zone('copy-knot')}"; masterfile-format text;
@@ -124,13 +128,16 @@ key:
   - id: flotilla
     algorithm: hmac-sha256
     secret: ${TSIG_KEY}
+  - id: sha224
+    algorithm: hmac-sha224
+    secret: ${TSIG_KEY}
 remote:
   - id: bind
     address: ${HOST}@${this.ports.bind}
     key: flotilla
 acl:
   - id: update
-    key: flotilla
+    key: [flotilla, sha224]
     action: update
   - id: transfer
     address: ${HOST}
@@ -141,6 +148,7 @@ template:
     acl: [update, transfer]
 zone:
 ${primary('knot.test', recordsOf('knot'))}
+${primary('child.knot.test')}
 ${primary('other-knot.test')}
 ${primary('lag-knot.test')}
 ${primary('hook.test', '', this.#publicHost)}

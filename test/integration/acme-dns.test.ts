@@ -26,6 +26,7 @@ const documentWith = (settings: object) => ({
   certificates: [{ name: 'pebble', certPem: pebble.caPem }],
   secrets: [
     { name: 'tsig', value: `${TSIG_KEY}\n` },
+    { name: 'file', value: `key "sha224" {\n\talgorithm hmac-sha224;\n\tsecret "${TSIG_KEY}";\n};\n` },
     { name: 'wrong', value: Buffer.alloc(32, 1).toString('base64') },
   ],
 });
@@ -97,6 +98,22 @@ describe.each(['bind', 'knot'] as const)('%s', (product) => {
     await order(`alias-${product}`, `*.alias.${zone}`);
     expect(await outcome(`*.alias.${zone}`)).toBe('');
     await cleaned(product, `target.${other}`);
+  });
+
+  it('publishes the record in a zone that is delegated to the same server', async () => {
+    await order(`child-${product}`, `child.${zone}`);
+    expect(await outcome(`child.${zone}`)).toBe('');
+    await cleaned(product, `_acme-challenge.child.${zone}`);
+  });
+
+  it.each([
+    ['setting', { algorithm: 'hmac-sha224' }],
+    ['file', { keySecret: 'file' }],
+  ])('signs with SHA-224 if the %s names it', async (name, change) => {
+    await provide({ zone, rfc2136: { ...rfc2136(), keyName: 'sha224', ...change } });
+    await order(`${name}-${product}`, `${name}.${zone}`);
+    expect(await outcome(`${name}.${zone}`)).toBe('');
+    await cleaned(product, `_acme-challenge.${name}.${zone}`);
   });
 
   it('ignores a CNAME that comes from a wildcard', async () => {

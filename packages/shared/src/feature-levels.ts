@@ -272,7 +272,9 @@ export const FEATURE_LEVELS = [
     level: 11,
     version: '0.9.0',
     commit: null,
-    features: {},
+    features: {
+      coveredNames: 'A name that a wildcard of its certificate covers causes no warning about its challenge.',
+    },
     shims: [],
     fallbacks: [],
   },

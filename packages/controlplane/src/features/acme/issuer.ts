@@ -7,7 +7,7 @@ import { clusterLevel, type ReadonlyState, TEXT_MAX_CHARS } from '../../state-ma
 import { Accounts } from './accounts.ts';
 import { AcmeClient } from './client.ts';
 import { ChallengeRecords } from './dns/challenge-records.ts';
-import { MAIN_QUEUE, Queues } from './dns/queues.ts';
+import { HOOK_QUEUE, MAIN_QUEUE, Queues, recordNamesOf } from './dns/queues.ts';
 import { AcmeError } from './errors.ts';
 import { adviceFor, delayAfter } from './failures.ts';
 import type { AccountJob, Job, JobServices } from './job.ts';
@@ -39,6 +39,8 @@ export class Issuer {
   readonly #jobs = new Map<string, Promise<void>>();
   /** By queue. */
   readonly #runningCounts = new Map<string, number>();
+  /** The record names of the running jobs in the hook's queue. A hook may keep only one value for a name. */
+  readonly #hookNames = new Map<string, readonly string[]>();
   /** By directory and CA bundle. They are closed when no job is left. */
   readonly #clients = new Map<string, AcmeClient>();
   /** Early retries of the request for renewal information. A new leader starts counting again. */
@@ -74,9 +76,14 @@ export class Issuer {
       if (task !== null) due.push({ task, id, row });
     }
     for (const next of due.sort(byUrgency)) {
-      const queue = queueOf(state, queues, next);
+      const names = queues.isSingle ? [] : namesOf(state, next);
+      const queue = queues.of(names);
       const runningCount = this.#runningCounts.get(queue) ?? 0;
       if (runningCount >= JOBS_MAX_COUNT) continue;
+      if (queue === HOOK_QUEUE) {
+        if (this.#hookNames.values().some((used) => used.some((name) => names.includes(name)))) continue;
+        this.#hookNames.set(next.id, names);
+      }
       this.#runningCounts.set(queue, runningCount + 1);
       this.#jobs.set(next.id, this.#start(next, queue));
     }
@@ -151,6 +158,7 @@ export class Issuer {
       }
     }
     this.#jobs.delete(due.id);
+    this.#hookNames.delete(due.id);
     this.#runningCounts.set(queue, (this.#runningCounts.get(queue) ?? 1) - 1);
     if (!signal.aborted && isLeader()) this.run();
     if (this.isIdle) this.#closeClients();
@@ -241,10 +249,11 @@ function dueTask(state: ReadonlyState, id: string, row: AcmeCertificateRow, nowM
   return row.issued !== null && logTimeMs >= row.checkAtMs ? 'check' : null;
 }
 
-function queueOf(state: ReadonlyState, queues: Queues, { task, id, row }: Due): string {
-  if (task === 'clean') return queues.ofRemoval(state.acmeRecords.get(id) ?? []);
+/** Returns the names of the DNS records that a job changes. */
+function namesOf(state: ReadonlyState, { task, id, row }: Due): string[] {
+  if (task === 'clean') return (state.acmeRecords.get(id) ?? []).map(({ name }) => name);
   const acme = settingsOf(state, row);
-  return task === 'check' || acme === undefined ? MAIN_QUEUE : queues.ofOrder(acme);
+  return task === 'check' || acme === undefined ? [] : recordNamesOf(acme);
 }
 
 /** The log time before which neither the certificate's backoff nor its account allows an attempt. */

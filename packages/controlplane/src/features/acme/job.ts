@@ -4,7 +4,7 @@ import type { Draft } from '../../host/cluster-host.ts';
 import type { Sealing } from '../../secrets/seal-draft.ts';
 import type { CommandOk, ReadonlyState } from '../../state-machine/index.ts';
 import type { AcmeClient } from './client.ts';
-import type { DnsProvider } from './dns/provider.ts';
+import type { DnsHook } from './dns/provider.ts';
 import type * as X509 from './x509.ts';
 
 export interface JobServices {
@@ -18,7 +18,7 @@ export interface JobServices {
   /** Rejects if a node could not decrypt the keys that this one stores. */
   readonly requireSharedKey: () => Promise<void>;
   /** The node's `acmeDnsHook`. */
-  readonly dnsHook: DnsProvider | null;
+  readonly dnsHook: DnsHook | null;
   readonly x509: () => Promise<typeof X509>;
 }
 

@@ -27,6 +27,8 @@ export const PROPAGATION_MAX_MS = 10 * MINUTE_MS;
 /** How long it waits instead if it cannot see the name servers that the CA will ask. */
 export const BLIND_WAIT_MS = MINUTE_MS;
 export const HOOK_TIMEOUT_MS = 10 * MINUTE_MS;
+/** The CA's resolver may have cached the previous value of a record. lego waits equally long. */
+export const HOOK_SEQUENCE_GAP_MS = MINUTE_MS;
 /** The delay after a record could not be removed starts at the first value, and doubles. */
 export const CLEANUP_RETRY_MS = { first: 5_000, max: HOUR_MS } as const;
 /** The longest rate limit of Let's Encrypt. A larger `Retry-After` could outlast the certificate. */

@@ -43,6 +43,28 @@ it('resolves a relative Location, and downloads a truncated chain again', async 
   expect([acme.view()?.status, ca.orders.length]).toEqual(['valid', 1]);
 });
 
+it('leaves a name that a wildcard covers out of the order and of the signing request', async () => {
+  const ordered = ['*.shop.test', 'shop.test', 'a.b.shop.test'];
+  acme.put('shop', { domains: ['WWW.shop.test', ...ordered], challenge: 'http-01' });
+  await acme.after();
+  expect(ca.received('new')[0]?.payload).toEqual({ identifiers: ordered.map((value) => ({ type: 'dns', value })) });
+  expect(new X509Certificate(ca.orders[0]!.certPem).subjectAltName).toBe(
+    ordered.map((name) => `DNS:${name}`).join(', '),
+  );
+  expect(acme.view()?.status).toBe('valid');
+  // The key is replicated, and another one would also cause a new order for each existing certificate.
+  expect([...acme.log.state.acmeCertificates.entries()][0]?.[0]).toContain('www.shop.test');
+});
+
+it('does not send a signed request to the target of a redirect, or to a URL without TLS', async () => {
+  replyOnce('account', { status: 307, headers: { location: `${ca.url}/elsewhere` } });
+  await acme.after();
+  expect([acme.view()?.fault, ca.received('elsewhere')]).toEqual([expect.stringContaining('status 307'), []]);
+  replyOnce('new', { status: 201, headers: { location: `${ca.url.replace('https', 'http')}/order/0` } });
+  await acme.after(5_000);
+  expect(acme.view()?.fault).toContain('is not a valid https URL');
+});
+
 it('keeps a valid certificate if the CA sends an expired one, and later reports its expiry', async () => {
   acme.replaceIssuer({ nowMs: Date.now });
   await acme.after();

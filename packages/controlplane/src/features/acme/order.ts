@@ -6,7 +6,7 @@ import { isIP } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type AcmeChallenge, canonicalIp } from '@flotilla/shared';
 import { certificateFacts, certificatesOf, countCertificates, type HttpResponse } from '@flotilla/shared/runtime';
-import { acmeChallengeFor, acmeDomains } from '@flotilla/shared/schema';
+import { acmeChallengeFor, orderedDomains } from '@flotilla/shared/schema';
 import { type Account, bodyOf, keyAuthorization, locationOf } from './client.ts';
 import { ChallengeRecords } from './dns/challenge-records.ts';
 import { AcmeError, type Problem, problemCode, problemText, retryAfterMs } from './errors.ts';
@@ -61,6 +61,7 @@ export class OrderAttempt {
     const url = this.#stored('url');
     let deadlineMs = performance.now() + ATTEMPT_MAX_MS;
     let isAuthorized = false;
+    let turnsCount = 0;
     let isFinalized = false;
     for (let pollMs = POLL_FIRST_MS; ; pollMs = Math.min(pollMs * 2, POLL_MAX_MS)) {
       let response = await this.#postToOrder(url);
@@ -68,9 +69,9 @@ export class OrderAttempt {
       const order = bodyOf<Order>(response);
       if (order.status === 'valid') return this.#download(order);
       if (!['pending', 'ready', 'processing'].includes(order.status)) throw await this.#rejection(order);
-      if (order.status === 'pending' && !isAuthorized) {
-        await this.#authorize(order);
-        isAuthorized = true;
+      if (order.status === 'pending' && !isAuthorized && this.#open.size === 0) {
+        if (turnsCount++ > 0) await this.#records.endTurn();
+        isAuthorized = await this.#authorize(order);
         deadlineMs = performance.now() + ATTEMPT_MAX_MS;
       } else if (order.status === 'pending') {
         validationDelayMs = await this.#pollValidations(Math.max(pollMs, retryAfterMs(response.headers)));
@@ -121,7 +122,7 @@ export class OrderAttempt {
     const profiles = Object.keys(meta?.profiles ?? {});
     if (acme.profile !== null && !profiles.includes(acme.profile))
       throw new AcmeError(`the CA has no profile "${acme.profile}"; it offers ${profiles.join(', ') || 'none'}`);
-    const identifiers = acmeDomains(acme).map((value) => ({ type: isIP(value) === 0 ? 'dns' : 'ip', value }));
+    const identifiers = orderedDomains(acme).map((value) => ({ type: isIP(value) === 0 ? 'dns' : 'ip', value }));
     const payload = { identifiers, ...(acme.profile !== null && { profile: acme.profile }) };
     const issued = state().acmeCertificates.get(id)?.issued;
     const replaces = issued && renewalInfo !== undefined ? (await x509()).renewalId(issued.certPem) : null;
@@ -138,18 +139,27 @@ export class OrderAttempt {
     }
   }
 
-  async #authorize({ authorizations }: Order): Promise<void> {
+  /** Starts the validations. Returns false if some must wait, because a hook gets one value for a name at a time. */
+  async #authorize({ authorizations }: Order): Promise<boolean> {
     const { acme, id, state, whenServed, signal } = this.#job;
     // The CA may not see a shared zone, as with split DNS, so every second attempt uses the configured challenge.
     const prefersDns = (state().acmeCertificates.get(id)?.attempts ?? 1) % 2 === 1;
     const challenges: AcmeChallenge[] = [];
     const unstarted: string[] = [];
+    const hookNames = new Set<string>();
+    let isComplete = true;
     for (const url of authorizations) {
       const authorization = bodyOf<Authorization>(await this.#postToOrder(url));
       // The CA may reuse an earlier validation.
       if (authorization.status === 'valid') continue;
       if (authorization.status !== 'pending') throw validationError(authorization);
       const identifier = identifierOf(authorization);
+      const hookName = await this.#records.hookNameOf(acme, identifier);
+      if (hookName !== null && hookNames.has(hookName)) {
+        isComplete = false;
+        continue;
+      }
+      if (hookName !== null) hookNames.add(hookName);
       const offered = authorization.challenges ?? [];
       const needsDns =
         prefersDns && offered.some((item) => item.type === 'dns-01') && (await isValidatedBySites(state(), identifier));
@@ -170,6 +180,7 @@ export class OrderAttempt {
     await this.#records.publish(acme, challenges);
     if (unstarted.length > 0) await whenServed(index, signal);
     for (const url of unstarted) await this.#postToOrder(url, {});
+    return isComplete;
   }
 
   /**
@@ -198,7 +209,7 @@ export class OrderAttempt {
   async #finalize({ finalize }: Order): Promise<HttpResponse | null> {
     const { sealing, acme, x509 } = this.#job;
     if (this.#stored('keyPem') === '') await this.#record({ keyPem: createKey(sealing), challenges: [] });
-    const csr = await (await x509()).signingRequest(openKey(sealing, this.#stored('keyPem')), acmeDomains(acme));
+    const csr = await (await x509()).signingRequest(openKey(sealing, this.#stored('keyPem')), orderedDomains(acme));
     try {
       return await this.#postToOrder(finalize, { csr });
     } catch (error) {
@@ -224,7 +235,7 @@ export class OrderAttempt {
     const keyPem = this.#stored('keyPem');
     if (keyPem === '' || !leaf.checkPrivateKey(openKey(sealing, keyPem)))
       throw new AcmeError('the CA sent a certificate for another key');
-    const missing = acmeDomains(acme).find((domain) =>
+    const missing = orderedDomains(acme).find((domain) =>
       isIP(domain) === 0 ? !facts.dnsNames.includes(domain) : leaf.checkIP(domain) === undefined,
     );
     if (missing !== undefined) throw new AcmeError(`the CA sent a certificate without ${missing}`);

@@ -68,9 +68,17 @@ export const DefaultAcmeSchema = closed(
 export type AcmeConfig = CompleteStatic<typeof AcmeSchema>;
 export type AcmeChallengeType = (typeof ACME_CHALLENGE_TYPES)[number];
 
-/** Returns the domains in the form that the CA expects, without duplicates. */
+/** Returns the domains in canonical form, without duplicates. They are part of the key of a replicated certificate. */
 export function acmeDomains({ domains }: AcmeConfig): string[] {
   return [...new Set(domains.map((domain) => canonicalIp(domain) ?? absolute(domain)))];
+}
+
+/** Leaves out the names that one of the wildcards covers, because Let's Encrypt rejects an order that has both. */
+export function orderedDomains(acme: AcmeConfig): string[] {
+  const domains = acmeDomains(acme);
+  const isCovered = (domain: string): boolean =>
+    !domain.startsWith('*.') && canonicalIp(domain) === null && domains.includes(domain.replace(/^[^.]+/, '*'));
+  return domains.filter((domain) => !isCovered(domain));
 }
 
 /** `identifier` has no `*.`. A wildcard and its base name share one DNS record, so both use it by default. */

@@ -24,11 +24,12 @@ const Rfc2136Schema = closed(
       'The primary server, as a name or IP address with an optional port. The nodes connect to it over TCP.',
     ),
     keyName: text('The name under which the server knows the TSIG key.'),
-    keySecret: secretName('The secret that holds the TSIG key, in base64.'),
+    keySecret: secretName('The secret that holds the TSIG key, in base64 or as the output of `tsig-keygen`.'),
     algorithm: withDefault(
       oneOf(
-        ['hmac-sha256', 'hmac-sha384', 'hmac-sha512', 'hmac-sha1'],
-        'The hash function with which the server has configured the key.',
+        ['hmac-sha256', 'hmac-sha384', 'hmac-sha512', 'hmac-sha1', 'hmac-sha224'],
+        'The hash function with which the server has configured the key. A file from `tsig-keygen` names its own.',
+        { 'hmac-sha224': 11 },
       ),
       'hmac-sha256',
     ),

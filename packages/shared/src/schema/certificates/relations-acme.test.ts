@@ -70,3 +70,8 @@ it.each([
   expect(findings({ acme }, rest)).toEqual([expect.stringContaining(text)]);
   expect(findings({ acme: { ...acme, directory: 'https://ca.test/dir' } }, rest)).toEqual([]);
 });
+
+it('warns about http-01 for a name that a wildcard covers only below level 11', () => {
+  const acme = { domains: ['*.shop.test', 'www.shop.test'] };
+  expect([10, 11].map((level) => findings({ acme }, {}, level).join().includes('http-01'))).toEqual([true, false]);
+});

@@ -1,7 +1,7 @@
 /** Validates the `acme` settings of a certificate, and warns if the configuration cannot answer its challenges. */
 import { LEVEL_OF } from '../../feature-levels.ts';
 import type { ErrorDetail } from '../../errors.ts';
-import { acmeChallengeFor, type AcmeChallengeType, type AcmeConfig, acmeDomains } from './acme.ts';
+import { acmeChallengeFor, type AcmeChallengeType, type AcmeConfig, acmeDomains, orderedDomains } from './acme.ts';
 import { canonicalIp, isHostName } from '../../net/index.ts';
 import type { CertificateConfig } from '../config.ts';
 import { HTTP_URL } from '../filters/jwt-claims.ts';
@@ -79,9 +79,7 @@ export function answerableChallenges(
   };
 }
 
-function profileWarnings(acme: AcmeConfig): string[] {
-  const { profile } = acme;
-  const domains = acmeDomains(acme);
+function profileWarnings({ profile }: AcmeConfig, domains: readonly string[]): string[] {
   const messages: string[] = [];
   if ((profile === 'shortlived' || profile === 'tlsserver') && domains.length > PROFILE_DOMAINS_MAX_COUNT)
     messages.push(`has ${domains.length} domains, but the profile ${profile} allows ${PROFILE_DOMAINS_MAX_COUNT}`);
@@ -99,8 +97,9 @@ export function acmeWarnings(
   const zones = level >= LEVEL_OF.sharedZoneWarnings ? (dns?.zones ?? []) : [];
   const zoneNames = new Set(zones.map(({ name }) => absolute(name)));
   const isLetsEncrypt = LETS_ENCRYPT.test(acme.directory);
-  const messages = new Set(isLetsEncrypt ? profileWarnings(acme) : []);
-  for (const domain of acmeDomains(acme)) {
+  const domains = level >= LEVEL_OF.coveredNames ? orderedDomains(acme) : acmeDomains(acme);
+  const messages = new Set(isLetsEncrypt ? profileWarnings(acme, domains) : []);
+  for (const domain of domains) {
     const zoneName = enclosingZone(domain, zoneNames);
     if (zones.some((zone) => absolute(zone.name) === zoneName && isSharedZone(zone))) continue;
     const type = acmeChallengeFor(acme, domain.replace(/^\*\./, ''));

@@ -1,11 +1,12 @@
 /** Publishes the dns-01 challenges of one certificate in the user's DNS, and removes them. */
 import { hash } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { type AcmeChallenge, LEVEL_OF } from '@flotilla/shared';
 import {
   absolute,
   acmeChallengeFor,
   type AcmeConfig,
-  acmeDomains,
+  orderedDomains,
   enclosingZone,
   secretOfDnsProvider,
 } from '@flotilla/shared/schema';
@@ -47,13 +48,25 @@ export class ChallengeRecords {
   /** Writes a record with each provider before the CA gets an order, because only that shows a missing permission. */
   async tryProviders(acme: AcmeConfig): Promise<void> {
     const probes = new Map<string, AcmeRecord>();
-    for (const domain of acmeDomains(acme)) {
+    for (const domain of orderedDomains(acme)) {
       const place = await this.#placeOf(acme, domain.replace(/^\*\./, ''));
       // A hook may be slow, or may allow only one value for a name.
       if (place !== null && place.zone !== HOOK_ZONE)
         probes.set(place.zone, { ...place, value: valueOf(this.#job.id) });
     }
     await this.#add([...probes.values()]);
+  }
+
+  /** Returns the name of the identifier's record if the hook writes it, and otherwise null. */
+  async hookNameOf(acme: AcmeConfig, identifier: string): Promise<string | null> {
+    const place = await this.#placeOf(acme, identifier);
+    return place?.zone === HOOK_ZONE ? place.name : null;
+  }
+
+  /** Prepares for the next value of a name. A record that cannot be removed stays listed for the final cleanup. */
+  async endTurn(): Promise<void> {
+    await this.removeAll();
+    await sleep(this.#job.dnsHook?.sequenceGapMs, undefined, { signal: this.#job.signal });
   }
 
   /** Resolves when the name servers have the records. */
@@ -66,14 +79,14 @@ export class ChallengeRecords {
     }
     await this.#add(records);
     const clock = startClock(signal);
-    for (const [zone, ofZone] of Map.groupBy(records, (record) => record.zone)) {
+    for (const record of records) {
+      const { name, zone } = record;
       const listed = readSettings(state()).dnsProviders?.find((each) => absolute(each.zone) === zone)?.nameServers;
       const provider = this.#providerOf(zone);
       const servers =
         listed?.map((address) => provider?.primaryAt?.(address, signal) ?? nameServerAt(address)) ??
-        (await provider?.nameServersOf(zone, signal));
-      for (const record of ofZone)
-        await awaitRecord(record, servers ?? (await this.#resolvers.nameServersOf(record.name)), clock);
+        (await (provider ?? this.#resolvers).nameServersOf(name, signal));
+      await awaitRecord(record, servers, clock);
     }
   }
 

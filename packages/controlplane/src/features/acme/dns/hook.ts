@@ -3,14 +3,15 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { setPriority } from 'node:os';
 import { errorText } from '@flotilla/shared';
-import { HOOK_TIMEOUT_MS } from '../limits.ts';
-import { type DnsProvider, providerError, type TextRecord } from './provider.ts';
+import { HOOK_SEQUENCE_GAP_MS, HOOK_TIMEOUT_MS } from '../limits.ts';
+import { type DnsHook, providerError, type TextRecord } from './provider.ts';
 
 const OUTPUT_MAX_CHARS = 400;
 /** A process that the hook has left behind may keep its output open. */
 const OUTPUT_WAIT_MS = 200;
 
-export class HookProvider implements DnsProvider {
+export class HookProvider implements DnsHook {
+  readonly sequenceGapMs = HOOK_SEQUENCE_GAP_MS;
   readonly #command: string;
   /** A hook that edits a zone as a whole would lose a record if it ran twice at once. */
   #previous: Promise<unknown> = Promise.resolve();

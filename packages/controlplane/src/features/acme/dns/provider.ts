@@ -6,10 +6,15 @@ export interface TextRecord {
   readonly value: string;
 }
 
-/** Both methods can be repeated, and leave the other values of the name alone. */
+/** Both methods can be repeated. Except in a hook, they leave the other values of the name alone. */
 export interface DnsProvider {
   add(record: TextRecord, signal: AbortSignal): Promise<void>;
   remove(record: TextRecord, signal: AbortSignal): Promise<void>;
+}
+
+/** A hook may replace the other values of the name, so these are validated in turn, with this gap between them. */
+export interface DnsHook extends DnsProvider {
+  readonly sequenceGapMs: number;
 }
 
 /** Reads DNS as the CA sees it, as far as that is possible. */

@@ -2,15 +2,21 @@
  * Assigns ACME jobs to queues: one for the hook, one for each provider's server, and one for all other work. The user's
  * DNS can take many minutes, and must hold up only the certificates that depend on it.
  */
-import { absolute, acmeChallengeFor, type AcmeConfig, acmeDomains, enclosingZone } from '@flotilla/shared/schema';
+import { absolute, acmeChallengeFor, type AcmeConfig, orderedDomains, enclosingZone } from '@flotilla/shared/schema';
 import type { ReadonlyState } from '../../../state-machine/index.ts';
 import { readSettings } from '../../configuration/state/index.ts';
 import { dnsConfig } from '../../steering/index.ts';
-import type { AcmeRecord } from '../state/tables.ts';
 
 export const MAIN_QUEUE = 'main';
 /** It also has the names outside all zones if there is no hook, because a CNAME may lead from them to any provider. */
-const HOOK_QUEUE = 'hook';
+export const HOOK_QUEUE = 'hook';
+
+/** CNAME records are not considered, because looking them up is part of the job. */
+export function recordNamesOf(acme: AcmeConfig): string[] {
+  const identifiers = orderedDomains(acme).map((domain) => domain.replace(/^\*\./, ''));
+  const published = identifiers.filter((identifier) => acmeChallengeFor(acme, identifier) === 'dns-01');
+  return published.map((identifier) => `_acme-challenge.${identifier}`);
+}
 
 export class Queues {
   /** If true, the cluster writes to no DNS but its own, so all jobs are in the main queue. */
@@ -27,20 +33,8 @@ export class Queues {
     this.#zones = new Set(this.#byZone.keys());
   }
 
-  /** CNAME records are not considered, because looking them up is part of the job. */
-  ofOrder(acme: AcmeConfig): string {
-    const identifiers = acmeDomains(acme).map((domain) => domain.replace(/^\*\./, ''));
-    const published = identifiers.filter((identifier) => acmeChallengeFor(acme, identifier) === 'dns-01');
-    return this.#ofNames(published.map((identifier) => `_acme-challenge.${identifier}`));
-  }
-
-  ofRemoval(records: readonly AcmeRecord[]): string {
-    return this.#ofNames(records.map(({ name }) => name));
-  }
-
   /** The hook takes precedence, because its calls are serial and may take longest. */
-  #ofNames(names: readonly string[]): string {
-    if (this.isSingle) return MAIN_QUEUE;
+  of(names: readonly string[]): string {
     const queues = names.map((name) => this.#byZone.get(enclosingZone(name, this.#zones) ?? '') ?? HOOK_QUEUE);
     return queues.includes(HOOK_QUEUE) ? HOOK_QUEUE : (queues.find((queue) => queue !== MAIN_QUEUE) ?? MAIN_QUEUE);
   }

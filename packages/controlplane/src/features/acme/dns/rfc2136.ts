@@ -13,6 +13,8 @@ const [OPCODE_UPDATE, TYPE_SOA, TYPE_TXT, CLASS_IN, CLASS_NONE] = [5 << 11, 6, 1
 const TTL_SECONDS = 60;
 const TIMEOUT_MS = 10_000;
 const NAME_ERROR = 3;
+/** The output of BIND's `tsig-keygen`. */
+const KEY_FILE = /^key\s+\S+\s*\{\s*algorithm\s+(hmac-sha(?:1|224|256|384|512));\s*secret\s+"([^"]+)";\s*\};$/;
 const REFUSALS: Readonly<Record<number, string>> = {
   2: 'it has failed, and its log may say why (SERVFAIL)',
   4: 'it does not support updates (NOTIMP)',
@@ -36,12 +38,15 @@ export class Rfc2136Provider implements DnsProvider, DnsView {
   readonly #key: TsigKey;
 
   constructor(options: Options) {
-    const { zone, server, keyName, algorithm, credential } = options;
-    if (!/^[A-Za-z0-9+/]+=*$/.test(credential))
-      throw providerError(`the secret for zone ${zone} must hold only the TSIG key, in base64`);
+    const { zone, server, keyName, credential } = options;
+    const [, algorithm = options.algorithm, secret = credential] = KEY_FILE.exec(credential) ?? [];
+    if (!/^[A-Za-z0-9+/]+=*$/.test(secret))
+      throw providerError(
+        `the secret for zone ${zone} must hold only the TSIG key in base64, or one SHA key from tsig-keygen`,
+      );
     this.#options = options;
     this.#server = parseDnsServer(server) ?? { host: server, port: 0 };
-    this.#key = { name: absolute(keyName), algorithm, secret: Buffer.from(credential, 'base64') };
+    this.#key = { name: absolute(keyName), algorithm, secret: Buffer.from(secret, 'base64') };
   }
 
   add(record: TextRecord, signal: AbortSignal): Promise<void> {
@@ -56,7 +61,8 @@ export class Rfc2136Provider implements DnsProvider, DnsView {
     return explicitAlias(name, async (each) => (await this.#query(each, 'CNAME', signal))[0]);
   }
 
-  async nameServersOf(zone: string, signal: AbortSignal): Promise<NameServer[]> {
+  async nameServersOf(name: string, signal: AbortSignal): Promise<NameServer[]> {
+    const zone = await this.#zoneOf(name, signal);
     const addresses: string[] = [];
     for (const host of (await this.#query(zone, 'NS', signal)).map(absolute))
       if (ancestry(host).includes(zone))
@@ -72,6 +78,14 @@ export class Rfc2136Provider implements DnsProvider, DnsView {
     return address === this.#options.server ? this.#primary(address, signal) : null;
   }
 
+  /** The name may be in a zone below the configured one, where the server would hide a record of the parent. */
+  async #zoneOf(name: string, signal: AbortSignal): Promise<string> {
+    const { zone } = this.#options;
+    for (const candidate of ancestry(name).filter((each) => each.endsWith(`.${zone}`)))
+      if ((await this.#query(candidate, 'SOA', signal)).length > 0) return candidate;
+    return zone;
+  }
+
   #primary(address: string, signal: AbortSignal): NameServer {
     return { address, textsOf: (name) => this.#query(name, 'TXT', signal).catch(() => null) };
   }
@@ -79,12 +93,16 @@ export class Rfc2136Provider implements DnsProvider, DnsView {
   /** `fixed` has the type, class and TTL, which decide between adding and deleting (RFC 2136 §2.5). */
   async #update({ name, value }: TextRecord, fixed: Buffer, signal: AbortSignal): Promise<void> {
     const header = words(randomInt(2 ** 16), OPCODE_UPDATE, 1, 0, 1, 0);
-    const zone = [encodeName(this.#options.zone), words(TYPE_SOA, CLASS_IN)];
+    const zone = [encodeName(await this.#zoneOf(name, signal)), words(TYPE_SOA, CLASS_IN)];
     const record = [encodeName(name), fixed, words(value.length + 1), Buffer.of(value.length), Buffer.from(value)];
     await this.#exchange(Buffer.concat([header, ...zone, ...record]), `update ${name}`, signal);
   }
 
-  async #query(name: string, type: 'A' | 'AAAA' | 'CNAME' | 'NS' | 'TXT', signal: AbortSignal): Promise<string[]> {
+  async #query(
+    name: string,
+    type: 'A' | 'AAAA' | 'CNAME' | 'NS' | 'SOA' | 'TXT',
+    signal: AbortSignal,
+  ): Promise<string[]> {
     const { decode, encode } = (await import('dns-packet')).default;
     const query = encode({ id: randomInt(2 ** 16), questions: [{ name, type }] });
     const { answers = [] } = decode(await this.#exchange(query, `look up ${name}`, signal));
