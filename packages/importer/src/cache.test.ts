@@ -54,6 +54,13 @@ describe('nginx caches', () => {
     expect(cachesOf(await importSite('proxy_cache_bypass $skip;', '', script))).toEqual([[], [PLAIN]]);
   });
 
+  it('leaves the cache out of the routes in which set overrides the map of a bypass', async () => {
+    const map = 'map $uri $skip { ~^/admin 1; default 0; }';
+    const result = await importSite('proxy_no_cache $skip;', map, 'if ($http_x_key) { set $skip 1; }');
+    expect(cachesOf(result)[0]).toEqual([]);
+    expect(cachesOf(result).flat()).not.toEqual([]);
+  });
+
   it.each<[string, string?, string?]>([
     ['proxy_cache_key $host$request_uri$cookie_user'],
     ['proxy_cache_key $request_uri$http_accept_language'],
@@ -62,7 +69,9 @@ describe('nginx caches', () => {
     ['proxy_cache $zone', 'map $cookie_id $zone { "" pages; default off; }'],
     ['proxy_cache_bypass $ssl_client_s_dn'],
     ['proxy_no_cache $cookie_id', 'proxy_set_header Cookie "";'],
+    ['proxy_ignore_headers Expires Cache-Control'],
     ['proxy_no_cache $upstream_http_x_private'],
+    ['proxy_no_cache $skip$arg_a', 'map $upstream_status $skip { 200 1; default ""; } add_header X-Skip $skip;'],
     ['proxy_no_cache $skip', 'map $upstream_status $skip { 200 1; default 0; }'],
     ['proxy_no_cache $skip', '', 'set $skip 0; if ($ssl_cipher = a) { set $skip 1; }'],
   ])('emits no cache filter for %s, and reports it as unsupported', async (directive, http, server) => {
@@ -86,22 +95,25 @@ describe('nginx caches', () => {
 describe('HAProxy caches', () => {
   const USE = 'http-request cache-use pages';
   const STORE = 'http-response cache-store pages';
+  const AUTHORIZED = { headerRegex: { authorization: '' } };
+  const ANONYMOUS = except(AUTHORIZED);
   const importRules = (backend: string, frontend = ''): Promise<TextResult> =>
-    importHaproxy(`cache pages | total-max-size 4 | max-age 240 | defaults | mode http | frontend web | bind :80
+    importHaproxy(`cache pages | total-max-size 4 | max-age 240 | cache off | max-age 0
+      defaults | mode http | frontend web | bind :80
       ${frontend} | default_backend app | backend app | ${backend} | server a 127.0.0.1:81`);
 
   it.each<[string, string, object]>([
-    [`filter cache pages | ${USE} | ${STORE}`, '', PLAIN],
-    ['', `${USE} | ${STORE}`, PLAIN],
-    [`${USE} if { path /a } | ${STORE} if { status 200 }`, '', { ...PLAIN, when: { path: '/a' } }],
-    [`http-request allow if { path /a } | ${USE} | ${STORE}`, '', except({ path: '/a' })],
+    [`filter cache pages | ${USE} | ${STORE}`, '', ANONYMOUS],
+    ['', `${USE} | ${STORE}`, ANONYMOUS],
+    [`${USE} if { path /a } | ${STORE} if { status 200 }`, '', { ...PLAIN, when: { path: '/a', not: [AUTHORIZED] } }],
+    [`http-request allow if { path /a } | ${USE} | ${STORE}`, '', except({ path: '/a' }, AUTHORIZED)],
     [
       `http-request set-var(txn.path) path | ${USE} | ${STORE} unless { var(txn.path) -m str /a }`,
       '',
-      except({ path: '/a' }),
+      except({ path: '/a' }, AUTHORIZED),
     ],
-    [`${USE} | http-response set-header Cache-Control max-age=60 | ${STORE}`, '', PLAIN],
-    [`${USE} | ${STORE} | http-response set-header Cache-Control private`, '', PLAIN],
+    [`${USE} | http-response set-header Cache-Control max-age=60 | ${STORE}`, '', ANONYMOUS],
+    [`${USE} | ${STORE} | http-response set-header Cache-Control private`, '', ANONYMOUS],
   ])('translates the cache of the backend "%s" or the frontend "%s"', async (backend, frontend, filter) => {
     const result = await importRules(backend, frontend);
     expect(cachesOf(result)).toEqual([[filter]]);
@@ -119,6 +131,10 @@ describe('HAProxy caches', () => {
     [`http-request set-header Host %[req.cook(site)] | ${USE} | ${STORE}`, ''],
     [`${USE} | http-response set-header Cache-Control private | ${STORE}`, ''],
     ['http-request del-header X-Key', `${USE} unless { req.hdr(x-key) -m found } | ${STORE}`],
+    [`${USE} | http-request del-header Authorization | ${STORE}`, ''],
+    ['http-request del-header Authorization', `${USE} | ${STORE}`],
+    [`${USE} | http-response del-header Cache-Control | ${STORE}`, ''],
+    ['http-request cache-use off | http-response cache-store off', ''],
     ['http-response add-header Vary Cookie', `${USE} | ${STORE}`],
   ])('emits no cache filter for the backend "%s" and the frontend "%s"', async (backend, frontend) => {
     const result = await importRules(backend, frontend);

@@ -18,8 +18,11 @@ const KEY_VARIABLE =
 const RESPONSE_VARIABLE = /^(?:upstream_|request_time$)/;
 const FAILURE = /^(?:error|timeout|invalid_header|http_5\d\d)$/;
 const NO_FILTER = 'The affected routes have no cache filter, so their backends get every request.';
-const GENERAL =
-  'Responses of up to 8 MiB are kept in the memory of each node. X-Accel-Expires has no effect, and a response with Set-Cookie is stored if it has public or s-maxage.';
+const GENERAL = [
+  'Responses of up to 8 MiB are kept in the memory of each node.',
+  'Unlike nginx, Flotilla stores no response to a request with cookies or credentials; see ignoreCookies and trustBackend.',
+  'X-Accel-Expires and X-Accel-Buffering do not keep a response out of the cache, and CDN-Cache-Control overrides Cache-Control.',
+].join(' ');
 
 /** Each expression tests the name and the arguments of a directive. Null means that Flotilla does the same. */
 const SETTINGS: readonly (readonly [RegExp, string | null])[] = [
@@ -32,7 +35,7 @@ const SETTINGS: readonly (readonly [RegExp, string | null])[] = [
   [/^proxy_cache_max_range_offset /, 'Flotilla has no such limit for range requests.'],
   [
     /^proxy_ignore_headers .*(?:Cache-Control|(?<!-)Expires|Set-Cookie|Vary)/i,
-    'The cache always obeys these headers, so it may store fewer responses. Correct them in the backend.',
+    'The cache always obeys these headers, so it may store fewer responses, or keep them for longer. Correct them in the backend.',
   ],
 ];
 
@@ -74,10 +77,20 @@ export function cacheFilters(branch: Branch, site: Site): Filter[] {
   }
   if (when === false) return [];
 
+  const lifetimeMs = lifetimeOf(scope, site);
+  const ignoring = scope
+    .all('proxy_ignore_headers')
+    .find(({ args }) => args.some((name) => /^cache-control$/i.test(name)));
+  if (ignoring !== undefined && lifetimeMs === 0)
+    return refuse(
+      ignoring,
+      'Without proxy_cache_valid for status 200, Flotilla would store pages that nginx does not.',
+    );
+
   report.different(statement, GENERAL);
   if (key !== undefined) report.different(key, 'The key is always the pool, scheme, host, path and whole query.');
   reportSettings(scope, site);
-  const [lifetimeMs, staleIfErrorMs] = [lifetimeOf(scope, site), staleTimeOf(zone, scope, site)];
+  const staleIfErrorMs = staleTimeOf(zone, scope, site);
   const hasCondition = Object.keys(when).length > 0;
   const filter = {
     type: 'cache',
@@ -101,9 +114,12 @@ function additionTo({ args: [text = ''] }: Statement, { variables, scope }: Bran
 /** Returns at least the requests for which a text is neither empty nor `0`, or null if they are not known. */
 function requestsWith(text: string, branch: Branch, site: Site): Match[] | null {
   const names = variablesIn(text);
-  if (names.some((name) => isLate(name, branch.scope))) return null;
+  const sources = names.flatMap((name) => variablesIn(site.maps.get(name)?.args[0] ?? ''));
+  if ([...names, ...sources].some((name) => isLate(name, branch.scope))) return null;
+  if (sources.some((name) => site.maps.has(name))) return null;
   const map = /^\$\{?\w+\}?$/.test(text) ? site.maps.get(names[0] ?? '') : undefined;
-  if (map !== undefined) return mappedRequests(map, branch, site);
+  // The branch has a value if `set` has overridden the map, or if another directive has already evaluated it.
+  if (map !== undefined && !branch.variables.has(names[0] ?? '')) return mappedRequests(map, branch, site);
   const value = template(text, branch, site);
   if (value === null) return null;
   if (isConstant(value)) return isTrue(value) ? [{}] : [];
@@ -131,7 +147,6 @@ const isLate = (name: string, scope: Scope): boolean =>
 
 /** The precedence of the entries is ignored, which can only exclude more requests. */
 function mappedRequests(map: Statement, branch: Branch, site: Site): Match[] | null {
-  if (variablesIn(map.args[0] ?? '').some((name) => isLate(name, branch.scope) || site.maps.has(name))) return null;
   const cases = mapCases(map, branch, site);
   const fallback = cases?.at(-1);
   if (cases === null || fallback === undefined) return null;

@@ -4,7 +4,7 @@
  */
 import type { Filter } from '../../translation/draft.ts';
 import { allOf, type Section, type Statement } from '../parse.ts';
-import { isEdited, readsEditedHeader } from './doubts.ts';
+import { headerAtom, isEdited, readsEditedHeader } from './doubts.ts';
 import { and, certainly, type Formula, leavesOf, not, or, unknownsOf, Untranslatable, usually } from './formula.ts';
 import { HEADER_ACTION } from './header-edits.ts';
 import { type CacheRule, filtersFor } from './plan.ts';
@@ -12,9 +12,14 @@ import { attempt, blame, differs, type Scope } from './scope.ts';
 import { constant } from './values.ts';
 
 const NO_FILTER = 'There is no cache filter for it, so the backends get every request.';
+const STORE_DIFFERENCES = [
+  'Unlike HAProxy, Flotilla stores no response that sets a cookie or whose request has cookies or credentials; see `ignoreCookies` and `trustBackend`.',
+  'Any status is stored if the backend gives it a lifetime, even in CDN-Cache-Control. Response rules cannot add one.',
+];
 /** HAProxy decides after the earlier response rules whether to store a response, but Flotilla before them. */
 const RESTRICTING_EDIT =
   /^(?:http-response (?:set|add|replace)-\w+|rspadd) (?:vary|set-cookie|pragma|expires|cache-control(?!:? (?:public|immutable|(?:max-age|s-maxage)=[1-9]\d*|[, ])+(?:$| if | unless )))/i;
+const REMOVED_LIFETIME = /^(?:http-response del-header |rspi?del \^?)(?:cache-control|expires)/i;
 
 /** `rules` are the cache rules of the section of `scope`, whose other rules have all been translated. */
 export function cacheFilters(rules: readonly CacheRule[], scope: Scope): Filter[] {
@@ -24,12 +29,14 @@ export function cacheFilters(rules: readonly CacheRule[], scope: Scope): Filter[
     return attempt(
       () => {
         if (section === undefined) throw new Untranslatable(`There is no cache section named ${name}.`);
+        if (section.statements.findLast(({ words }) => words[0] === 'max-age')?.words[1] === '0')
+          throw new Untranslatable('With `max-age 0`, HAProxy serves nothing from this cache.');
         const filters = filtersFor(conditionOf(own, scope), { type: 'cache', staleIfErrorMs: 0 }, true);
         if (filters.length === 0) throw new Untranslatable('No request is certain to meet both conditions.');
         reportSection(section, scope);
         for (const { rule } of own) {
           if (rule.action === 'cache-use') differs(rule, "A client's Cache-Control: no-cache is ignored.");
-          else differs(rule, 'Any status is stored if the backend gives it a lifetime. Response rules cannot add one.');
+          else for (const difference of STORE_DIFFERENCES) differs(rule, difference);
         }
         return filters;
       },
@@ -52,7 +59,7 @@ function conditionOf(rules: readonly CacheRule[], scope: Scope): Formula {
   const [own, backends] = [allOf(scope.proxy.section), backendStatements(scope)];
   // A response passes the rules of its backend before those of the frontend.
   const earlier = [...backends, ...own.slice(0, own.indexOf(last.statement))];
-  const edit = earlier.find(({ words }) => RESTRICTING_EDIT.test(words.join(' ')));
+  const edit = earlier.find(({ words }) => [RESTRICTING_EDIT, REMOVED_LIFETIME].some((it) => it.test(words.join(' '))));
   if (edit !== undefined) throw new Untranslatable(`Line ${edit.line} can keep responses out of the cache.`);
   if (isEdited('header host', last)) throw new Untranslatable('A rule changes Host, which is part of the key.');
   const whole = and(...[uses, stores].map((list) => or(list.map(({ condition }) => condition))));
@@ -62,15 +69,16 @@ function conditionOf(rules: readonly CacheRule[], scope: Scope): Formula {
   for (const [phase, action = '', name = ''] of backends.map(({ words }) => words))
     if (phase === 'http-request' && HEADER_ACTION.test(action))
       values.set(`header ${name.toLowerCase()}`, constant(null));
-  const hasOldEdit = backends.some(({ words }) => /^reqi?(?:add|del|rep)$/.test(words[0] ?? ''));
+  const edited = { scope: { ...scope, values }, statement: last.statement };
+  const oldEdits = backends.filter(({ words }) => /^reqi?(?:add|del|rep)$/.test(words[0] ?? ''));
   const testsHeader = leavesOf(whole).some((leaf) => leaf.kind === 'atom' && /^(?:header|cookie) /.test(leaf.subject));
-  if (
-    (hasOldEdit && testsHeader) ||
-    readsEditedHeader(whole, { scope: { ...scope, values }, statement: last.statement })
-  )
+  if ((oldEdits.length > 0 && testsHeader) || readsEditedHeader(whole, edited))
     throw new Untranslatable('The condition tests a header that a rule changes.');
+  if (isEdited('header authorization', edited) || oldEdits.some(({ words }) => /authorization/i.test(words[1] ?? '')))
+    throw new Untranslatable('A rule changes Authorization, which keeps requests away from the cache.');
   const doubts = leavesOf(whole).flatMap((leaf) => (leaf.kind === 'atom' ? (leaf.doubts ?? []) : []));
-  return and(certainly(whole), not(or(doubts.map(({ requests }) => requests))));
+  // HAProxy neither uses nor fills its cache for a request with Authorization, whatever the rules are.
+  return and(certainly(whole), not(or([headerAtom('authorization', ''), ...doubts.map(({ requests }) => requests)])));
 }
 
 /** For a frontend, returns the statements of the backends that it may select. */
