@@ -6,6 +6,6 @@ test("keeps the site's generator out of the workspace's lockfile", () => {
   expect(read('pnpm-lock.yaml').match(/vitepress|mermaid/g), 'move it to site/package.json').toBeNull();
 });
 
-test("finds no registry address in the site's lockfile", () => {
-  expect(read('site/pnpm-lock.yaml').match(/tarball: .*/g), 'remove the address').toBeNull();
+test.each(['site', 'test/interop/frameworks'])('finds no registry address in the lockfile of %s', (directory) => {
+  expect(read(`${directory}/pnpm-lock.yaml`).match(/tarball: .*/g), 'remove the address').toBeNull();
 });
