@@ -15,7 +15,6 @@ import { has, hasPython, Scratch } from './tools.ts';
 
 type Headers = Readonly<Record<string, string>>;
 
-const BUILD_LIMIT_MS = 180_000;
 const SESSION = { cookie: 'session=ann' };
 const TOKEN = { authorization: 'Bearer ann' };
 
@@ -76,7 +75,7 @@ describe.skipIf(!hasNodeFrameworks())('Next.js', () => {
   beforeAll(async () => {
     // The lifetime makes permanent redirects storable.
     site = await Site.start(startNext, { lifetimeMs: 600_000 });
-  }, BUILD_LIMIT_MS);
+  });
   afterAll(() => site?.[Symbol.asyncDispose]());
 
   it.each([
