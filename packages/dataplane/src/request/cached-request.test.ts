@@ -66,6 +66,8 @@ it.each([
   ['no-lifetime', {}],
   ['private', { 'cache-control': 'private, max-age=60' }],
   ['no-store', { 'cache-control': 'no-store, max-age=60' }],
+  ['no-store', { ...FRESH, 'x-accel-expires': '0' }],
+  ['no-store', { ...FRESH, 'x-accel-buffering': 'no' }],
   ['set-cookie', { ...FRESH, 'set-cookie': 'id=1' }],
   ['vary', { ...FRESH, vary: '*' }],
   ['incomplete', { ...FRESH, 'content-type': 'text/event-stream' }],

@@ -21,7 +21,7 @@ const NO_FILTER = 'The affected routes have no cache filter, so their backends g
 const GENERAL = [
   'Responses of up to 8 MiB are kept in the memory of each node.',
   'Unlike nginx, Flotilla stores no response to a request with cookies or credentials; see ignoreCookies and trustBackend.',
-  'X-Accel-Expires and X-Accel-Buffering do not keep a response out of the cache, and CDN-Cache-Control overrides Cache-Control.',
+  'X-Accel-Expires counts only if it is 0, and CDN-Cache-Control overrides Cache-Control.',
 ].join(' ');
 
 /** Each expression tests the name and the arguments of a directive. Null means that Flotilla does the same. */

@@ -14,7 +14,7 @@ const GENERAL = {
     "The same holds for X-Forwarded-Host, X-Real-IP and X-Request-Id. A client's Forwarded, Proxy, X-Forwarded-Port and the like are removed.",
     "On ports 80 and 443, Host $host sends the client's Host unchanged: with its port, final dot and upper case.",
     'For HTTP/1.0 without Host, $host is empty instead of the first server_name, so redirects and headers that use it lack the name.',
-    "Clients get the backend's Server, Date and X-Accel-* headers. X-Accel-* has no effect.",
+    "Clients get the backend's Server, Date and X-Accel-* headers. X-Accel-* can only keep a response out of the cache.",
     'Backends get HTTP/1.1 with keep-alive. All routes accept upgrades, and https listeners offer HTTP/2.',
     'Buffered bodies share the bufferMaxBytes of their node. One timeout limits pauses on both sides of a response.',
     'Even a single server gets a repeatable request again after a reset. Unbuffered bodies above 64 KiB are not repeatable.',
