@@ -13,9 +13,9 @@ export type Audience = (typeof AUDIENCE)[keyof typeof AUDIENCE];
 
 export interface Freshness {
   readonly audience: Audience;
-  /** What the response owes to the filter: whether it needs `trustBackend`, and the `lifetimeMs` that it got, or 0. */
+  /** Whether the response was stored only because of the filter's `trustBackend`, or of its `lifetimeMs`. */
   readonly needsTrust: boolean;
-  readonly configuredMs: number;
+  readonly needsLifetime: boolean;
   /** When the response had the age 0, and when it becomes stale, by the clock that the threads share. */
   readonly bornMs: number;
   readonly expiresMs: number;
@@ -49,14 +49,17 @@ const UNSTORED_STATUSES = new Set([206, 304, 412, 416]);
 const GENERATED = new Set(['*', 'x-forwarded-for', 'x-real-ip', 'forwarded', 'x-request-id', 'traceparent']);
 const VARY_MAX_COUNT = 32;
 
-/** Whether any response to such a request can be stored. Frameworks allow sharing by themselves, even for protected pages. */
-export const mayFill = (audience: Audience, { trustBackend }: CacheConfig): boolean =>
-  audience === AUDIENCE.anonymous || trustBackend === true;
+/**
+ * Whether the response to a request has a chance to be stored, given the stale one that it would replace. Frameworks allow
+ * sharing by themselves, even for protected pages, so that of a personal request needs `trustBackend`.
+ */
+export const mayFill = (audience: Audience, { trustBackend }: CacheConfig, stale: Freshness | undefined): boolean =>
+  audience === AUDIENCE.anonymous || (trustBackend === true && (stale === undefined || stale.expiresMs > stale.bornMs));
 
 /** Whether a stored response may be given to a request. The filter may have become stricter since it was stored. */
 export const mayServe = (stored: Freshness, audience: Audience, config: CacheConfig): boolean =>
   stored.audience >= audience &&
-  stored.configuredMs <= config.lifetimeMs &&
+  (!stored.needsLifetime || config.lifetimeMs > 0) &&
   (!stored.needsTrust || config.trustBackend === true);
 
 /** `edited` is the head as the route and the filters leave it. */
@@ -92,7 +95,7 @@ export function judge(head: ResponseHead, edited: ResponseHead, fetch: Fetch): F
   const freshness = {
     audience,
     needsTrust: fetch.audience !== AUDIENCE.anonymous || fetch.startsSession,
-    configuredMs: stated === undefined ? configured : 0,
+    needsLifetime: stated === undefined,
     bornMs,
     expiresMs: bornMs + lifetimeMs,
     whileRevalidateMs: mustRevalidate ? 0 : (durationMs(directives, 'stale-while-revalidate') ?? 0),

@@ -77,13 +77,11 @@ export class FilterChain {
 
   /** True if a filter has identified the client. A plug-in may have done that too. */
   get hasLogin(): boolean {
-    return this.#withBranches().some(
-      ({ step: { config } }) => config.type === 'plugin' || identityHeadersOf(config) !== null,
-    );
+    return this.#active.some(({ step: { config } }) => config.type === 'plugin' || identityHeadersOf(config) !== null);
   }
 
   get hasPlugin(): boolean {
-    return this.#withBranches().some(({ step }) => step.config.type === 'plugin');
+    return this.#active.some(({ step }) => step.config.type === 'plugin');
   }
 
   /** Runs the `onRequest` hooks that have not run yet. */

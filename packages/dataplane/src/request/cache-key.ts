@@ -14,6 +14,8 @@ import type { Exchange } from './exchange.ts';
 import { routeEdits } from './route-edits.ts';
 
 const CLIENT_PARAMETERS = /\b(for|by)=("[^"]*"|[^;,]*)/gi;
+/** A browser also sends this to the site's other pools, which cannot verify it. No application uses its name. */
+const DEFAULT_AFFINITY_COOKIE = /^FLOTILLA=[a-z0-9-]+\.[a-z0-9]+\.[\w-]{22}$/;
 const LISTED_NAME = /^accept(-encoding|-language|-charset)?$/;
 
 const isRemovedByRoute = ({ route }: Exchange, folded: string): boolean =>
@@ -22,11 +24,11 @@ const isRemovedByRoute = ({ route }: Exchange, folded: string): boolean =>
 const isRemovedByFilter = ({ view }: Exchange, folded: string): boolean =>
   view?.headers.dropped.includes(folded) === true;
 
-/** Returns the cookies that the backend gets, except for one that only selects that backend. */
+/** Returns the cookies that the backend gets, except for those with which the proxy selects a backend. */
 function applicationCookies(exchange: Exchange, pool: Pool, { ignoreCookies }: CacheConfig): string {
   if (!exchange.head.has(FIELD.cookie) || isRemovedByRoute(exchange, 'cookie')) return '';
   const sent = isRemovedByFilter(exchange, 'cookie') ? exchange.header('cookie') : exchange.head.field('cookie');
-  const cookies = withoutCookies(sent ?? '', ignoreCookies);
+  const cookies = withoutCookies(sent ?? '', ignoreCookies).replace(DEFAULT_AFFINITY_COOKIE, '');
   const { affinity } = pool.spec;
   if (affinity?.type !== 'cookie' || !cookies.startsWith(`${affinity.name}=`) || /[;,\s]/.test(cookies)) return cookies;
   // The application may have a cookie with the same name, but cannot sign it.

@@ -2,6 +2,7 @@
 import type { ListenerInput } from '@flotilla/shared';
 import { waitFor } from '@flotilla/shared/testing';
 import { describe, expect, it } from 'vitest';
+import { encodeCookie } from '../affinity/cookie.ts';
 import { FRESH, type Handler, numbered, startCachedSite, statusOf } from '../testing/cached-site.ts';
 
 type Filters = NonNullable<ListenerInput['filters']>;
@@ -37,6 +38,8 @@ it('stops serving the pages that owe their lifetime to a removed lifetimeMs, and
     },
   );
   for (const path of ['/', '/own']) await site.get(path);
+  site.setFilters([{ type: 'cache', lifetimeMs: 1_000 }]);
+  expect((await site.get('/')).text).toBe('1');
   site.setFilters([{ type: 'cache' }]);
   expect([(await site.get('/')).text, (await site.get('/own')).text]).toEqual(['3', '2']);
 });
@@ -59,6 +62,24 @@ it('serves the page of an anonymous visitor to a member, and never refreshes it 
   expect((await site.get('/', MEMBER)).text).toBe('2');
   site.backend.handler = reset;
   expect([(await site.get('/', MEMBER)).text, (await site.get()).text]).toEqual(['1', '1']);
+});
+
+it.each([false, true])(
+  'forwards the range of a member who cannot refresh a file (trustBackend %s)',
+  async (trustBackend) => {
+    const file = numbered({ 'cache-control': 'public, max-age=0', etag: '"old"' });
+    const site = await startCachedSite(file, { filters: [{ type: 'cache', trustBackend }] });
+    await site.get();
+    await site.get('/', { headers: { ...MEMBER.headers, range: 'bytes=0-0' } });
+    expect([site.seen[1]?.headers.range, site.seen[1]?.headers['if-none-match']]).toEqual(['bytes=0-0', undefined]);
+  },
+);
+
+it('takes a visitor with only the affinity cookie of another pool for anonymous', async () => {
+  const site = await startCachedSite(numbered());
+  const cookie = `FLOTILLA=${encodeCookie({ key: 'k', pool: 'other' }, { backendId: 'b-1', expiresMs: Date.now() })}`;
+  expect(statusOf(await site.get('/', { headers: { cookie: `${cookie}; user=ann` } }))).toBe('fwd=miss; detail=cookie');
+  expect(statusOf(await site.get('/', { headers: { cookie } }))).toBe('fwd=miss; stored');
 });
 
 it('does not let a member wait for the page of another one', async () => {

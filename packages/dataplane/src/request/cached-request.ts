@@ -49,6 +49,7 @@ export class CachedRequest implements CacheHooks {
   /** The entry that was found, although it could not be served at once. */
   #stale: Entry | null = null;
   #fill: CacheFill | null = null;
+  #canFill = false;
   #hash = 0;
   #waitingSinceMs = Infinity;
   /** The backend's 304, which is answered once its connection is free again. */
@@ -103,7 +104,7 @@ export class CachedRequest implements CacheHooks {
     this.#stale = entry;
     lookup.found = found;
     const mark = cache.marks.get(this.#hash, nowMs);
-    const canFill = mayFill(key.audience, config);
+    const canFill = (this.#canFill = mayFill(key.audience, config, entry?.stored));
     // A stale response needs a request that can refresh it. A plug-in would not see a response in the background.
     if (entry !== null && staleMs < entry.stored.whileRevalidateMs && canFill && exchange.filters?.hasPlugin !== true) {
       if (mark !== MARK.failing) refresh(lookup, this.#hash, entry);
@@ -119,7 +120,8 @@ export class CachedRequest implements CacheHooks {
     if (exchange.method === 'HEAD') return this.#pass('method');
     // With its own conditions, a request may get nothing to store, so nobody should wait for it.
     const isWhole = !key.hasConditions || this.#stale !== null;
-    const fill = new CacheFill(lookup, this.#hash, mayLead && isWhole, this.#stale);
+    // A request that cannot replace the stale entry keeps its own conditions and range.
+    const fill = new CacheFill(lookup, this.#hash, mayLead && isWhole, this.#canFill ? this.#stale : null);
     const isOvertaken =
       mayLead && !fill.isLeader && cache.marks.get(this.#hash, cacheNowMs(exchange)) === MARK.fetching;
     if (isOvertaken) return this.#wait(lookup, false);

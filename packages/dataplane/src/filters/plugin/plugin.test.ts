@@ -9,6 +9,7 @@ import type { FilterInput } from '@flotilla/shared';
 import { createLineLogger } from '@flotilla/shared/runtime';
 import { waitFor } from '@flotilla/shared/testing';
 import { afterAll, expect, it } from 'vitest';
+import { CACHE_BYTES } from '../../testing/cached-site.ts';
 import {
   configuredSnapshot,
   filterEvents,
@@ -174,4 +175,33 @@ it.each([
 ])('rejects invalid filter %#', (fields, message) => {
   const filters = [{ type: 'plugin', name: 'x', ...fields } as FilterInput];
   expect(() => configuredSnapshot({ filters, routes: [{ respond: { status: 200 } }] })).toThrow(message);
+});
+
+it('sees each response before the cache stores it, so there is no refresh in the background', async () => {
+  const name = install(`export default () => ({
+    onResponse(request, response) { if (request.headers.get('x-draft')) response.headers.set('Cache-Control', 'private'); },
+  });`);
+  const app = await startApp(({ headers }, response) =>
+    response
+      .writeHead(200, { 'cache-control': 'public, max-age=1, stale-while-revalidate=600', age: '5' })
+      .end(headers['x-draft'] === undefined ? 'published' : 'draft'),
+  );
+  const proxy = await startConfiguredProxy(
+    {
+      routes: [
+        {
+          pool: 'app',
+          filters: [
+            { type: 'cache', trustBackend: true },
+            { type: 'plugin', name },
+          ],
+        },
+      ],
+    },
+    { pools: { app: app.port }, context: { pluginDir: directory } },
+  );
+  proxy.useCache(new SharedArrayBuffer(CACHE_BYTES));
+  await waitFor('the plug-in', async () => (await send(proxy.port, '/')).status === 200);
+  expect((await send(proxy.port, '/', { headers: { 'x-draft': '1' } })).text).toBe('draft');
+  expect((await send(proxy.port, '/')).text).toBe('published');
 });

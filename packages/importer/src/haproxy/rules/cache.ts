@@ -99,7 +99,7 @@ function backendStatements({ proxy, frontend, proxies }: Scope): Statement[] {
 function reportSection({ header, statements }: Section, { context: { report } }: Scope): void {
   report.different(
     header,
-    'Responses are stored for as long as the backend allows, without the limit of `max-age`, and not if they have only ETag or Last-Modified. Set `lifetimeMs` if all responses without a lifetime may be shared.',
+    'Responses are stored for as long as the backend allows, without the limit of `max-age`, and not if they have only ETag or Last-Modified. Set `lifetimeMs` if all responses without a lifetime may be shared. Responses with Vary are stored as variants, even without `process-vary`.',
   );
   for (const statement of statements) {
     const [keyword, value] = statement.words;
