@@ -126,7 +126,8 @@ function refusalOf(head: ResponseHead, directives: Directives): Miss | null {
   const { status } = head;
   if (directives.has('private')) return 'private';
   // A backend that was written for nginx keeps a response out of the cache with these.
-  if (head.field('x-accel-expires') === '0' || head.field('x-accel-buffering') === 'no') return 'no-store';
+  if (head.field('x-accel-expires') === '0' || head.field('x-accel-buffering')?.toLowerCase() === 'no')
+    return 'no-store';
   if (directives.has('must-understand') ? !UNDERSTOOD_STATUSES.has(status) : directives.has('no-store'))
     return 'no-store';
   return UNSTORED_STATUSES.has(status) ? 'status' : null;

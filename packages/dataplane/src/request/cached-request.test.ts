@@ -67,7 +67,7 @@ it.each([
   ['private', { 'cache-control': 'private, max-age=60' }],
   ['no-store', { 'cache-control': 'no-store, max-age=60' }],
   ['no-store', { ...FRESH, 'x-accel-expires': '0' }],
-  ['no-store', { ...FRESH, 'x-accel-buffering': 'no' }],
+  ['no-store', { ...FRESH, 'x-accel-buffering': 'No' }],
   ['set-cookie', { ...FRESH, 'set-cookie': 'id=1' }],
   ['vary', { ...FRESH, vary: '*' }],
   ['incomplete', { ...FRESH, 'content-type': 'text/event-stream' }],
