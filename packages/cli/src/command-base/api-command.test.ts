@@ -1,7 +1,11 @@
 /** Tests that commands send a token unencrypted only to addresses that the user has chosen for that. */
 import { once } from 'node:events';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { CERTIFICATE_ONE } from '@flotilla/shared/testing';
 import { expect, it, onTestFinished } from 'vitest';
 import { addSpareServers } from '../commands/operations/deploy/spare-servers.ts';
 import { serveNothing, serveResets } from '../testing/stub-api.ts';
@@ -36,6 +40,19 @@ it('sends the token to an http:// address and to a bare loopback address', async
   const { tokens, local, remote } = await plainNode();
   for (const server of [`http://${remote}`, local]) await contextFor(server).client.get('GET /v1/status');
   expect(tokens).toEqual(['Bearer secret', 'Bearer secret']);
+});
+
+it('uses TLS for a bare loopback address if a CA is set, but not for the default addresses', () => {
+  const directory = mkdtempSync(join(tmpdir(), 'flotilla-ca-'));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const ca = join(directory, 'ca.pem');
+  writeFileSync(ca, CERTIFICATE_ONE.certPem);
+  const serversFor = (...args: string[]) => {
+    const command = apiCommand('status', '').parse([...args, '--ca', ca, '--token', 'secret'], { from: 'user' });
+    return apiContext(command, () => null).servers.map(({ origin }) => origin);
+  };
+  expect(serversFor('--server', '127.0.0.1')).toEqual(['https://127.0.0.1:7400']);
+  expect(serversFor()).toEqual([7400, 7401, 7402, 7403].map((port) => `http://127.0.0.1:${port}`));
 });
 
 it('sends no token to the remote address that a member without TLS advertises', async () => {

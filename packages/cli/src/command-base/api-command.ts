@@ -14,7 +14,8 @@ import { foreignAddressProblem } from './foreign-address.ts';
 import { findLocalNode, localTokens } from './local-node.ts';
 
 interface ApiOptions {
-  readonly server: string;
+  /** The text of the option, or the URLs of the default, which have no TLS even if a CA of another cluster is set. */
+  readonly server: string | readonly URL[];
   readonly token?: string;
   readonly ca?: string;
   readonly output: OutputFormat;
@@ -41,7 +42,7 @@ export function apiCommand(name: string, description: string): Command {
         'comma-separated API addresses, tried in order, as HOST[:PORT] or URLs; not needed on a node from init or join',
       )
         .env('FLOTILLA_SERVER')
-        .default(DEFAULT_SERVERS, DEFAULT_SERVERS)
+        .default(parseServers(DEFAULT_SERVERS), DEFAULT_SERVERS)
         .argParser(serversOrUsage),
     )
     .addOption(
@@ -69,9 +70,9 @@ export function apiContext(command: Command, findNode = () => findContainerNode(
   const local = isDefault ? findLocalNode() : null;
   const contained = isDefault && local === null ? findNode() : null;
   const own = local ?? contained;
-  // The default addresses are those of clusters without TLS, even if the environment names the CA of another one.
-  const credentials = { hasCa: !isDefault && options.ca !== undefined, hasToken: Boolean(token) };
-  const servers = own === null ? parseServers(options.server, credentials) : [own.server];
+  const credentials = { hasCa: options.ca !== undefined, hasToken: Boolean(token) };
+  const listed = typeof options.server === 'string' ? parseServers(options.server, credentials) : options.server;
+  const servers = own === null ? listed : [own.server];
   // This is no error, because the settings of a node may have been copied on purpose, to manage it from elsewhere.
   const foreign = local && foreignAddressProblem(local);
   if (foreign !== null && options.output === 'table') remark(`warning: ${foreign.message}. ${foreign.fix}`);
