@@ -26,7 +26,7 @@ const ROOT = resolve(import.meta.dirname, '..');
 const CHECKSUMS = 'SHA256SUMS';
 const PUBLIC_MODE = 0o644;
 /** `.ci/run` installs Helm there. */
-const KUBERNETES = process.env['FLOTILLA_TEST_KUBERNETES'] ?? join(ROOT, '.tools/kubernetes');
+const KUBERNETES = process.env['FLOTILLA_TEST_KUBERNETES'] || join(ROOT, '.tools/kubernetes');
 const ENV = { ...process.env, PATH: [process.env['PATH'], join(KUBERNETES, 'bin')].join(delimiter) };
 
 type Command = readonly [program: string, ...args: string[]];

@@ -13,7 +13,7 @@ import { FatalError, freePorts, waitFor } from '@flotilla/shared/testing';
 import { parseYaml } from '@flotilla/shared/yaml';
 import { REPOSITORY } from './process.ts';
 
-const PROGRAMS = join(process.env['FLOTILLA_TEST_KUBERNETES'] ?? join(REPOSITORY, '.tools/kubernetes'), 'bin');
+const PROGRAMS = join(process.env['FLOTILLA_TEST_KUBERNETES'] || join(REPOSITORY, '.tools/kubernetes'), 'bin');
 /** The directory with the official CustomResourceDefinitions of the Gateway API. */
 const GATEWAY_API = process.env['FLOTILLA_TEST_GATEWAY_API'] ?? '';
 export const hasGatewayApi = GATEWAY_API !== '';

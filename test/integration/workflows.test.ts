@@ -6,7 +6,7 @@ import { expect, test } from 'vitest';
 import { parse } from 'yaml';
 import { filesBelow, read, root } from '../repo/workspace.ts';
 
-const ACTIONLINT = join(process.env['FLOTILLA_TEST_KUBERNETES'] ?? join(root, '.tools/kubernetes'), 'bin/actionlint');
+const ACTIONLINT = join(process.env['FLOTILLA_TEST_KUBERNETES'] || join(root, '.tools/kubernetes'), 'bin/actionlint');
 const WORKFLOWS = filesBelow('.github/workflows');
 const COMMAND = /^(?:sudo env \S+ )?(?:npm (?:run )?(?<script>[\w:]+)|(?<path>\.ci\/[\w-]+))(?: [^\n;&|]*)?$/;
 

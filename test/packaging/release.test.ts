@@ -30,7 +30,7 @@ const SCENARIO_TIMEOUT_MS = 900_000;
 const IMAGE_NAME = 'flotilla-test-release';
 const IMAGE = `${IMAGE_NAME}:${VERSION}`;
 const VERSION_WITH_COMMIT = `${VERSION}+${COMMIT}`;
-const KUBERNETES = process.env['FLOTILLA_TEST_KUBERNETES'] ?? join(REPOSITORY, '.tools/kubernetes');
+const KUBERNETES = process.env['FLOTILLA_TEST_KUBERNETES'] || join(REPOSITORY, '.tools/kubernetes');
 const HELM = join(KUBERNETES, 'bin/helm');
 /** The highest acceptable score from `systemd-analyze security`. An unprotected service scores 9.6. */
 const EXPOSURE_MAX = 3;

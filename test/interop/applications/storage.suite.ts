@@ -13,7 +13,7 @@ import { has } from '../tools.ts';
 import { Client, outputOf, serve, testScratch } from './programs.ts';
 import { runScenario, type Session } from './scenario.ts';
 
-const RCLONE = join(process.env['FLOTILLA_TEST_KUBERNETES'] ?? join(REPOSITORY, '.tools/kubernetes'), 'bin/rclone');
+const RCLONE = join(process.env['FLOTILLA_TEST_KUBERNETES'] || join(REPOSITORY, '.tools/kubernetes'), 'bin/rclone');
 const LARGE_BYTES = 8 * 2 ** 20;
 const SMALL_BYTES = 200_000;
 const PIECE_BYTES = 16_384;

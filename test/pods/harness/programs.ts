@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { REPOSITORY } from '../../harness/process.ts';
 
-const KUBERNETES = join(process.env['FLOTILLA_TEST_KUBERNETES'] ?? join(REPOSITORY, '.tools/kubernetes'), 'bin');
+const KUBERNETES = join(process.env['FLOTILLA_TEST_KUBERNETES'] || join(REPOSITORY, '.tools/kubernetes'), 'bin');
 const OUTPUT_MAX_BYTES = 64 * 2 ** 20;
 const PROGRAMS = ['kubelet', 'kube-proxy', 'kubectl', 'helm', 'containerd', 'runc', 'busybox', 'conntrack', 'nft'];
 
