@@ -667,12 +667,18 @@ importers:
       '@grpc/grpc-js':
         specifier: 'catalog:'
         version: 1.14.7
+      '@types/dns-packet':
+        specifier: 'catalog:'
+        version: 5.6.5
       '@types/ws':
         specifier: 'catalog:'
         version: 8.18.2
       axe-core:
         specifier: 'catalog:'
         version: 4.14.1
+      dns-packet:
+        specifier: 'catalog:'
+        version: 5.6.1
       playwright-core:
         specifier: 'catalog:'
         version: 1.65.1

@@ -22,6 +22,7 @@ export class Pebble {
   readonly accepted: string[] = [];
   /** The HTTP ports of the nodes that get validation traffic. HTTPS and DNS use the next two ports. */
   targets: readonly number[] = [];
+  targetHost = HOST;
   /** The address of the nodes that get DNS queries. */
   dnsHost = HOST;
   /** The port of a DNS server that gets the queries instead of the nodes. */
@@ -41,7 +42,7 @@ export class Pebble {
     settings: Readonly<Record<string, string>> = {},
   ): Promise<void> {
     const [port = 0, management = 0, front = 0, httpPort = 0, tlsPort = 0, dnsPort = 0] = await freePorts(6);
-    const authority = await TestAuthority.create();
+    const authority = await TestAuthority.create(`Pebble ${front}`);
     const { certPem: cert, keyPem: key } = await authority.issue('localhost');
     this.caPem = authority.certPem;
     this.directory = `https://localhost:${front}/dir`;
@@ -108,7 +109,7 @@ export class Pebble {
 
   #forwardTcp(port: number, offset: number): void {
     const server = createServer((client) => {
-      pipeline(client, connect(this.#nextTarget() + offset, HOST), client, () => undefined);
+      pipeline(client, connect(this.#nextTarget() + offset, this.targetHost), client, () => undefined);
     });
     server.listen(port, HOST);
     this.#resources.defer(() => server.close());

@@ -1,0 +1,44 @@
+/** Checks that the generated year keeps up with the product, and that a seed decides its story. */
+import { expect, test } from 'vitest';
+import { ConfigSchema } from '@flotilla/shared/schema';
+import { appFile, type Spec } from '../year/app-file.ts';
+import { UNUSED_COMMANDS, UNUSED_FILTERS, USED_COMMANDS } from '../year/coverage.ts';
+import { ADMIN_STEPS, APP_STEPS, NODE_STEPS, writeStory } from '../year/story.ts';
+import { filesBelow, read } from './workspace.ts';
+
+const STORIES = Array.from({ length: 50 }, (_, seed) => writeStory(seed));
+
+test('the year uses each command, or coverage.ts says why it does not', () => {
+  const all = Array.from(read('docs/reference/cli.md').matchAll(/^#+ flotilla (.+)$/gm), ([, name]) => name);
+  expect([...USED_COMMANDS, ...Object.values(UNUSED_COMMANDS).flat()].toSorted()).toEqual(all.toSorted());
+  const steps = filesBelow('test/year').filter((path) => !path.endsWith('coverage.ts'));
+  const source = steps.map(read).join('\n');
+  expect(USED_COMMANDS.filter((name) => !new RegExp(`[([,]\\s*'${name}'[,)]`).test(source))).toEqual([]);
+});
+
+test('the year uses each filter, or coverage.ts says why it does not', () => {
+  const typesIn = (value: unknown, pattern: RegExp) =>
+    new Set(Array.from(JSON.stringify(value).matchAll(pattern), ([, type]) => type));
+  const all = typesIn(ConfigSchema.properties.listeners.items.properties.filters, /"type":\{[^{}]*"const":"([\w-]+)"/g);
+  const around = { name: 'a', loginServer: '', nextServers: [], stagingDirectory: '', isPlain: false, isOld: false };
+  const files = STORIES.flatMap(({ apps }) => apps).map((features) => {
+    const spec: Spec = { ...features, label: '', ca: 'default', backends: [] };
+    return (appFile(spec, around) as { filters: unknown }).filters;
+  });
+  expect([...typesIn(files, /"type":"([\w-]+)"/g), ...Object.keys(UNUSED_FILTERS)].toSorted()).toEqual(
+    [...all].toSorted(),
+  );
+});
+
+test('a seed always gives the same story, and 50 seeds have every step', () => {
+  expect(writeStory(7)).toEqual(STORIES[7]);
+  const acts = STORIES.flatMap((story) => story.acts);
+  const drawn = [
+    acts.flatMap(({ steps }) => steps.flat()),
+    acts.flatMap(({ nodes }) => nodes),
+    acts.flatMap(({ admin }) => admin ?? []),
+  ];
+  expect(drawn.map((steps) => new Set(steps.map(({ name }) => name)))).toEqual(
+    [APP_STEPS, NODE_STEPS, ADMIN_STEPS].map((kinds) => new Set(Object.keys(kinds))),
+  );
+});

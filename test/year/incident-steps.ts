@@ -1,0 +1,144 @@
+/** The steps in which something happens to the servers or the visitors of an app, and the pager has to tell the truth. */
+import { pass } from './clock.ts';
+import { DWELL_MS, RECOVERY_MS } from './file-steps.ts';
+import type { Problem } from './services.ts';
+import { Broken, type Site } from './site.ts';
+import type { Visitors } from './visitors.ts';
+
+/** The manual promises a minute. */
+const ANNOUNCED_WITHIN_MS = 100_000;
+/** A problem that has gone is ended after at most 40 s. */
+const ABANDONED_MS = 50_000;
+/** A fault may still be announced this long after its repair. */
+const LATE_MESSAGE_MS = 90_000;
+const [CART_OUTAGE_MS, NIGHT_MS, LAST_CERTIFICATE_MS, DEAD_SERVER_MS] = [20_000, 65_000, 8_000, 12_000];
+const [SURGE_MS, SURGE_VISIT_EVERY_MS] = [60_000, 36];
+/** If this share of the requests of many clients fails, a warning is not enough. */
+const TOTAL_RATIO = 0.95;
+
+const isCritical = ({ severity }: Problem): boolean => severity === 'critical';
+const hasCritical = (site: Site): boolean => site.problems.values().some(isCritical);
+const keyOf = ({ code, subject }: Problem): string => `${code} ${subject}`;
+
+/** Takes the part of a message that concerns the app. Nothing is critical unless the app has had a fault. */
+export function notify(site: Site, problems: readonly Problem[], ended: readonly Problem[]): void {
+  for (const problem of ended) {
+    site.note(`the pager says ENDED ${keyOf(problem)}`);
+    site.problems.delete(keyOf(problem));
+  }
+  for (const problem of problems) {
+    site.note(`the pager says ${problem.severity} ${keyOf(problem)}: ${problem.summary}`);
+    const isNew = !site.problems.has(keyOf(problem));
+    site.problems.set(keyOf(problem), problem);
+    const hasFault = !site.intent.isSound || performance.now() - site.unsoundMs < LATE_MESSAGE_MS;
+    if (isNew && isCritical(problem) && !hasFault)
+      site.report(
+        new Broken('truthful', `${problem.code} is critical, although visitors are served: ${problem.summary}`),
+      );
+  }
+}
+
+/** Returns a function that gives the share of requests that have failed since this call. */
+function watchFailures(site: Site): () => number {
+  const { all, failed } = site.tally;
+  return () => (site.tally.failed - failed) / Math.max(1, site.tally.all - all);
+}
+
+async function breakServers(site: Site, kind: string): Promise<void> {
+  if (kind === 'certificate') {
+    site.allow({ serial: await site.issue(LAST_CERTIFICATE_MS) });
+    await site.must(...site.uploads().at(-1)!);
+    return pass(LAST_CERTIFICATE_MS);
+  }
+  site.note(`all servers fail: ${kind}`);
+  for (const server of site.servers) {
+    if (kind === 'dead') server.kill();
+    else server.flaw = kind;
+  }
+}
+
+async function repairServers(site: Site, kind: string): Promise<void> {
+  if (kind === 'certificate') {
+    site.allow({ serial: await site.issue() });
+    await site.must(...site.uploads().at(-1)!);
+  }
+  site.note('the fault is repaired');
+  for (const server of site.servers) await Object.assign(server, { flaw: 'sound' }).start();
+}
+
+/** Returns whether the outage has gone unannounced. */
+export async function outage(site: Site, [drawn = '', visitors]: readonly string[]): Promise<boolean> {
+  const kind = drawn === 'certificate' && site.spec.certificate !== 'uploaded' ? 'errors' : drawn;
+  // An earlier fault's problems may still be ended.
+  const earlier = new Set(site.problems.keys());
+  site.allow({ isSound: false });
+  await breakServers(site, kind);
+  site.application.harmedCount = 0;
+  const failedRatio = watchFailures(site);
+  const isTotal = (): boolean => site.spec.audience !== 'office' && failedRatio() >= TOTAL_RATIO;
+  const isAnnounced = (): boolean => (isTotal() ? hasCritical(site) : site.problems.size > 0);
+  // The manual lists one broken page among the things that the cluster may not notice.
+  const wasAnnounced = await (kind === 'cart'
+    ? site.pass(CART_OUTAGE_MS, isAnnounced)
+    : site.until(ANNOUNCED_WITHIN_MS, isAnnounced));
+  const hasVisitors = failedRatio() > 0 || site.application.harmedCount > 0;
+  if (!wasAnnounced && kind !== 'cart' && hasVisitors) {
+    const listed = [...site.problems.keys()].join(', ') || 'nothing';
+    throw new Broken(
+      'truthful',
+      `the outage is not announced: ${Math.round(100 * failedRatio())} % of the requests fail, and the pager lists ${listed}`,
+    );
+  }
+  const failing = site.problems.values().filter(isCritical).map(keyOf).toArray();
+  if (visitors === 'visitors leave' && failing.length > 0 && !failing.some((key) => earlier.has(key))) {
+    site.note('the visitors leave');
+    site.hasVisitors = false;
+    const hasEnded = await site.pass(ABANDONED_MS, () => failing.every((key) => !site.problems.has(key)));
+    if (hasEnded) throw new Broken('truthful', `${failing.join(', ')} has ENDED, although nothing was repaired`);
+  }
+  await repairServers(site, kind);
+  site.hasVisitors = true;
+  await pass(DWELL_MS);
+  await site.confirm('served', RECOVERY_MS);
+  return !wasAnnounced && kind !== 'cart';
+}
+
+/** Only the requests that are open at the server may fail. */
+export async function loseServer(site: Site): Promise<void> {
+  const server = site.servers.at(-1)!;
+  site.allow({ isSound: false });
+  site.note(`${server.address} dies`);
+  server.kill();
+  await pass(DWELL_MS);
+  site.settle({ movesSessions: true });
+  await site.pass(DEAD_SERVER_MS);
+  site.note(`${server.address} is back`);
+  await server.start();
+  await pass(DWELL_MS);
+  await site.confirm('served');
+}
+
+export async function night(site: Site): Promise<void> {
+  site.note(`only the ${site.spec.robots} visits`);
+  site.hasVisitors = false;
+  await site.pass(NIGHT_MS);
+  site.hasVisitors = true;
+  await site.confirm('served');
+}
+
+/** A newsletter brings nearly as many readers as the database can serve. Returns the share of failed requests. */
+export async function surge(site: Site, visitors: Visitors): Promise<number> {
+  site.note('a newsletter brings 28 readers a second to one node');
+  site.allow({ isSound: false });
+  const failedRatio = watchFailures(site);
+  const timer = setInterval(
+    () => void visitors.visit('sale', site.company.serving.keys().next().value),
+    SURGE_VISIT_EVERY_MS,
+  );
+  await pass(SURGE_MS);
+  clearInterval(timer);
+  const ratio = failedRatio();
+  await site.until(RECOVERY_MS, () => site.application.queriesCount === 0);
+  await site.confirm('served', RECOVERY_MS);
+  return ratio;
+}

@@ -1,0 +1,45 @@
+/** The faults of the product that are known and not yet repaired. They are counted, but do not fail a run. */
+import type { Violation } from './rules.ts';
+
+const isIn = ({ step }: Violation, ...names: string[]): boolean => names.includes(step.name);
+const hasPlayed = ({ app }: Violation, ...names: string[]): boolean =>
+  app?.steps.some(({ name }) => names.includes(name)) === true;
+const ROLLOUTS = ['deploy', 'deploy broken', 'shift'];
+
+export const KNOWN_FAULTS: Readonly<Record<string, (violation: Violation) => boolean>> = {
+  // ---- what counts as a success ----
+  'apply says Serving if the backend responds to everything with 400': (it) =>
+    it.step.options[0] === 'tls' && /^apply says/.test(it.text),
+  'apply says Serving if a backend without a health check is closed': (it) =>
+    it.app?.spec.check === 'none' && it.step.options[0] !== 'tls' && /^apply says Serving.* 50[23]/.test(it.text),
+
+  // ---- the files decide ----
+  'a new owner cannot store the secret or the certificate of its app': (it) => /belongs to somebody else/.test(it.text),
+  'an app keeps an upload that its file no longer names': (it) => /the CA "own" instead of/.test(it.text),
+  "a change of a shared listener's deny is refused": (it) =>
+    it.app === null &&
+    /deny/.test(`${it.step.name} ${it.step.options[0]}`) &&
+    /CONFLICT.*this would change/.test(it.text),
+  "a team's write makes the admin's cluster file fail": (it) =>
+    it.app === null && isIn(it, 'apply the cluster file') && /CONFLICT/.test(it.text),
+  'the cluster file brings a deleted app back': (it) =>
+    isIn(it, 'apply the cluster file') && /although the host was removed/.test(it.text),
+  "the admin's rollback reopens a closed app": (it) =>
+    isIn(it, 'roll the cluster back') && /although the app is closed/.test(it.text),
+  'PUT /v1/config with keep reports success, and keeps the app': (it) =>
+    isIn(it, 'remove through the API') && it.step.options[0] === 'keep' && it.rule === 'truthful',
+  'a team cannot take its own host from a default route': (it) => /from a route for all hosts/.test(it.text),
+
+  // ---- pools ----
+  'a pool drops servers that work if DNS returns only some of them': (it) =>
+    it.app?.features.discovery === 'some' && /logged out.* from another server/.test(it.text),
+  'the learned limit starves servers that have no workers': (it) => isIn(it, 'surge') && it.rule === 'transparent',
+
+  // ---- rollouts ----
+  'a 404 is repeated on the other release, whose cookie ends the login': (it) =>
+    hasPlayed(it, ...ROLLOUTS) && /logged out.* from their own server/.test(it.text),
+  'deploy finishes although one kind of request fails': (it) =>
+    ['slow', 'cart', 'sockets'].includes(it.step.options[0] ?? '') && /^deploy exits with 0/.test(it.text),
+  "deploy restarts a server that another team's app still uses": (it) =>
+    it.rule === 'isolated' && isIn(it, 'deploy', 'deploy broken') && it.app?.features.owner !== 'admin',
+};

@@ -1,0 +1,280 @@
+/** One app as the test knows it: its servers, what its team intends, and the first violation of a rule. */
+import { hash, X509Certificate } from 'node:crypto';
+import { appFile, hostOf, secretOf, serviceNameOf, type Spec, visitedHosts } from './app-file.ts';
+import { basicAuthorization, Browser, type Response, type Visitor } from './browser.ts';
+import { within } from './clock.ts';
+import { type Company, type Person, type Result, stamp } from './company.ts';
+import type { Command } from './coverage.ts';
+import { visitorAddress } from './network.ts';
+import { complaint, type Intent, type Rule } from './rules.ts';
+import { Application, Server } from './servers.ts';
+import { DNS_TTL_SECONDS, type Problem } from './services.ts';
+import type { Features } from './story.ts';
+
+const [PATIENCE_MS, PATIENCE_IN_OUTAGE_MS] = [30_000, 6_000];
+const CALM = { isSound: true, movesSessions: false, isCutover: false };
+const INSPECTOR = 900;
+
+/** Ends the story of an app. */
+export class Broken extends Error {
+  readonly rule: Rule;
+
+  constructor(rule: Rule, text: string) {
+    super(text);
+    this.rule = rule;
+  }
+}
+
+export interface SiteOptions {
+  readonly name: string;
+  readonly features: Features;
+  readonly log: string[];
+  readonly onBroken: (broken: Broken) => void;
+  /** The app whose servers this one uses. */
+  readonly host?: Site;
+  readonly isPlain?: boolean;
+}
+
+export class Site implements Person {
+  readonly company: Company;
+  readonly name: string;
+  readonly log: string[];
+  readonly application: Application;
+  /** The servers of the main pool, those that a shift moves to, and one for other purposes. */
+  readonly servers: Server[];
+  nextServers: Server[] = [];
+  readonly loginServer: Server;
+  /** Another team's app on the same servers. */
+  guest: Site | null = null;
+  token: string | null = null;
+  tokenName: string | null = null;
+  isBroken = false;
+  hasVisitors = true;
+  /** Whatever the rules excuse, these count what people have got. */
+  readonly tally = { all: 0, failed: 0 };
+  /** The problems that the pager has announced, and not yet ended. */
+  readonly problems = new Map<string, Problem>();
+  /** When the app last had a fault that may be announced. */
+  unsoundMs = -Infinity;
+  /** Everything that was ever intended. All from `oldest` on is allowed now. */
+  readonly intents: Intent[];
+  oldest = 0;
+  /** While this is set, violations are collected here instead of ending the story. */
+  held: Broken[] | null = null;
+  readonly #options: SiteOptions;
+  readonly #ownServers: Server[] = [];
+  #upload: readonly string[] = [];
+
+  constructor(company: Company, options: SiteOptions) {
+    const { name, features, host } = options;
+    this.company = company;
+    this.name = name;
+    this.log = options.log;
+    this.#options = options;
+    this.application = host?.application ?? new Application(name, features);
+    this.servers =
+      host?.servers ?? Array.from({ length: features.discovery === 'some' ? 3 : 2 }, () => this.newServer());
+    this.loginServer = this.newServer();
+    const spec: Spec = {
+      ...features,
+      label: 'v1',
+      ca: 'default',
+      backends: this.servers.map(({ address }) => address),
+    };
+    this.intents = [
+      { ...CALM, spec, isDeleted: true, isClosed: false, password: 'p1', serial: '', release: 'r1', edition: 1 },
+    ];
+    if (host === undefined) this.application.isPassword = (sent) => sent === basicAuthorization(this.intent.password);
+    company.services.names.set(serviceNameOf(name), () => this.#resolve());
+  }
+
+  /** The latest intent. */
+  get intent(): Intent {
+    return this.intents.at(-1)!;
+  }
+
+  get spec(): Spec {
+    return this.intent.spec;
+  }
+
+  newServer(): Server {
+    const server = new Server(this.application);
+    this.#ownServers.push(server);
+    return server;
+  }
+
+  stopServers(): void {
+    for (const server of this.#ownServers) server.kill();
+  }
+
+  /** Like a cloud's DNS, `some` leaves out another address in each answer that is not cached. */
+  #resolve(): string[] {
+    const hosts = this.spec.backends.map((address) => address.split(':')[0]!);
+    const omitted = Math.floor(Date.now() / 1_000 / DNS_TTL_SECONDS) % hosts.length;
+    return this.spec.discovery === 'some' && hosts.length > 2 ? hosts.toSpliced(omitted, 1) : hosts;
+  }
+
+  // ---- intents ----
+
+  /** From now on, visitors may also get this. */
+  allow(change: Partial<Intent>): void {
+    if (!this.intent.isSound || change.isSound === false) this.unsoundMs = performance.now();
+    this.intents.push({ ...this.intent, ...change });
+    this.guest?.allow({ isSound: this.intent.isSound, release: this.intent.release, isCutover: true });
+  }
+
+  /** From now on, visitors get only this. */
+  settle(change: Partial<Intent> = {}): void {
+    this.allow({ ...CALM, ...change });
+    this.oldest = this.intents.length - 1;
+    this.guest?.settle({ isSound: this.intent.isSound });
+  }
+
+  /** Settles once a visit through each node finds the latest intent, which must happen within `graceMs`. */
+  async confirm(rule: Rule, graceMs = 0): Promise<void> {
+    const intent = { ...this.intent, ...CALM };
+    let text: string | null = null;
+    await this.until(graceMs, async () => (text = await this.inspect(intent)) === null);
+    if (text !== null) throw new Broken(rule, text);
+    this.settle();
+  }
+
+  /** Returns a complaint of a visitor, a stranger and a former colleague, each at every node and host. */
+  async inspect(intent: Intent): Promise<string | null> {
+    const former = this.intents.findLast(({ password }) => password !== intent.password)?.password ?? null;
+    const passwords = intent.spec.login === 'none' ? [null] : [intent.password, former];
+    const hosts = visitedHosts(this.name, { ...intent.spec, subdomains: 'listed' });
+    const visits = [...this.company.serving.keys()].flatMap((node) =>
+      hosts.flatMap((host) => passwords.map((password) => ({ node, host, password }))),
+    );
+    const complaints = await Promise.all(
+      visits.map(async (visit) => {
+        using browser = this.browser({ address: visitorAddress(INSPECTOR), cookies: new Map(), user: null }, visit);
+        for (const path of ['/', '/items/1', '/cart', '/admin']) {
+          const { text } = await this.exchange(browser, { method: 'GET', path, expected: [200] }, () => [intent]);
+          if (text !== null) return text;
+        }
+        return null;
+      }),
+    );
+    return complaints.find((text) => text !== null) ?? null;
+  }
+
+  browser(
+    visitor: Visitor,
+    visit: { node: string; host: string; password: string | null; acceptsAnyCertificate?: boolean },
+  ): Browser {
+    const patienceMs = this.intent.isSound ? PATIENCE_MS : PATIENCE_IN_OUTAGE_MS;
+    return new Browser(this.company.services, {
+      visitor,
+      isSecure: this.spec.certificate !== 'none',
+      patienceMs,
+      ...visit,
+    });
+  }
+
+  /** Sends a request, and returns the response with a complaint about it. `intents` is called when it has arrived. */
+  async exchange(
+    browser: Browser,
+    request: { method: string; path: string; expected: readonly number[]; headers?: Record<string, string> },
+    intents: () => readonly Intent[],
+  ): Promise<{ response: Response; text: string | null }> {
+    const startMs = performance.now();
+    const response = await browser.send(request.method, request.path, request.headers);
+    const { visit } = browser;
+    const hasLeft = (this.company.serving.get(visit.node) ?? Infinity) > startMs;
+    const isExcused = response.page === null && hasLeft;
+    const names = { app: this.name, application: this.application.name };
+    return { response, text: isExcused ? null : complaint(names, intents(), { ...request, visit, response }) };
+  }
+
+  /** Records a violation that a visitor or the pager has noticed. */
+  report(broken: Broken): void {
+    if (this.held !== null) this.held.push(broken);
+    else this.#options.onBroken(broken);
+  }
+
+  /** Waits like `within`, but no longer once the story has ended. */
+  async until(limitMs: number, condition: () => boolean | Promise<boolean>): Promise<boolean> {
+    return within(limitMs, async () => this.isBroken || condition());
+  }
+
+  /** Lets real time pass, but no longer than until the condition holds. */
+  async pass(durationMs: number, condition = (): boolean => false): Promise<boolean> {
+    const endMs = performance.now() + durationMs;
+    await this.until(Infinity, () => condition() || performance.now() >= endMs);
+    return this.isBroken || condition();
+  }
+
+  // ---- commands ----
+
+  note(text: string): void {
+    this.log.push(`${stamp()} # ${text}`);
+  }
+
+  run(command: Command, ...args: string[]): Promise<Result> {
+    if (this.isBroken) throw new Broken('served', 'the story has ended');
+    return this.company.run(this, command, ...args);
+  }
+
+  /** Runs a command that the manual allows here. */
+  async must(command: Command, ...args: string[]): Promise<Result> {
+    return succeeded(command, await this.company.insist(() => this.run(command, ...args)));
+  }
+
+  document(spec = this.spec): object {
+    return appFile(spec, {
+      name: this.name,
+      loginServer: this.loginServer.address,
+      nextServers: this.nextServers.map(({ address }) => address),
+      stagingDirectory: this.company.services.acme.staging.directory,
+      isPlain: this.#options.isPlain === true,
+      isOld: this.company.isOld,
+    });
+  }
+
+  /** Writes the file, and returns the arguments of `apply`. */
+  file(spec = this.spec): string[] {
+    const text = JSON.stringify(this.document(spec));
+    if (!this.log.some((line) => line.endsWith(text)))
+      this.note(`the file ${hash('sha1', text).slice(0, 4)} is ${text}`);
+    const path = this.company.services.file(`${this.name}-${hash('sha1', text).slice(0, 4)}.json`, text);
+    return [path, '--yes', ...(this.company.hasDefaultRoute ? ['--take-over'] : [])];
+  }
+
+  /** Issues a certificate for the next upload, and returns its serial number. */
+  async issue(lifetimeMs?: number): Promise<string> {
+    const { services } = this.company;
+    const host = hostOf(this.name);
+    const notAfter = lifetimeMs === undefined ? undefined : new Date(Date.now() + lifetimeMs);
+    const { certPem, keyPem } = await services.ownAuthority.issue(host, [host, `*.${host}`], notAfter);
+    this.#upload = [
+      services.file(`${this.name}.pem`, `${certPem}\n${services.ownAuthority.certPem}`),
+      services.file(`${this.name}.key`, keyPem),
+    ];
+    return new X509Certificate(certPem).serialNumber;
+  }
+
+  /** Returns the commands that store the secret and the certificate that a file needs. */
+  uploads(spec = this.spec): [Command, ...string[]][] {
+    const users = this.company.services.file(
+      `${this.name}.htpasswd`,
+      `staff:{SHA}${hash('sha1', this.intent.password, 'base64')}`,
+    );
+    const secret: [Command, ...string[]] = ['secrets set', secretOf(this.name), '--file', users];
+    const certificate: [Command, ...string[]] = ['certs put', this.name, ...this.#upload];
+    return [...(spec.login === 'basic' ? [secret] : []), ...(spec.certificate === 'uploaded' ? [certificate] : [])];
+  }
+
+  /** Does what the team's pipeline does after each commit. */
+  async runPipeline(...options: string[]): Promise<void> {
+    for (const upload of this.uploads()) await this.must(...upload);
+    await this.must('apply', ...this.file(), '--timeout', '60s', ...options);
+  }
+}
+
+export function succeeded(command: Command, result: Result): Result {
+  if (result.code === 0) return result;
+  const reason = result.text.slice(Math.max(0, result.text.lastIndexOf('flotilla: '))).replaceAll(/\s*\n\s*/g, ' ');
+  throw new Broken('served', `${command} exits with ${result.code}: ${reason.slice(0, 400)}`);
+}
