@@ -51,6 +51,15 @@ function pageOf(text: string): Page | null {
   return text.trimStart().startsWith('{"app"') ? (JSON.parse(text.split('\n')[0]!) as Page) : null;
 }
 
+/** Building a chain is slow, so the CA of each certificate is remembered. */
+const issuers = new Map<string, Authority | undefined>();
+
+function rootOf(socket: TLSSocket): string {
+  let root = socket.getPeerCertificate(true);
+  while (root.issuerCertificate !== undefined && root.issuerCertificate !== root) root = root.issuerCertificate;
+  return root.fingerprint256;
+}
+
 export class Browser {
   readonly visit: Visit;
   readonly #services: Services;
@@ -117,10 +126,9 @@ export class Browser {
 
   #certificateOf(socket: Socket): Response['certificate'] {
     if (!(socket instanceof TLSSocket)) return undefined;
-    const leaf = socket.getPeerCertificate(true);
-    let root = leaf;
-    while (root.issuerCertificate !== undefined && root.issuerCertificate !== root) root = root.issuerCertificate;
-    return { authority: this.#services.authorities.get(root.fingerprint256), serial: leaf.serialNumber };
+    const { fingerprint256, serialNumber: serial } = socket.getPeerX509Certificate()!;
+    const authority = issuers.getOrInsertComputed(fingerprint256, () => this.#services.authorities.get(rootOf(socket)));
+    return { authority, serial };
   }
 
   /** Opens a WebSocket, waits, and returns the reply to a message. */

@@ -13,7 +13,6 @@ const STALL_MS = 700;
 const STALL_RUNNABLE_COUNT = 12 * availableParallelism();
 const AFTER_STALL_MS = 60_000;
 const OWN_PRIORITY = -20;
-const COMMAND_PRIORITY = 5;
 
 let [patientMs, runnableCount, tickedMs, stalledMs] = [0, 0, performance.now(), -Infinity];
 
@@ -42,10 +41,7 @@ export function takePriority(): void {
 }
 
 /** Returns the command prefix with which a child process does not inherit that priority. */
-export const niceness = (kind: 'node' | 'command'): string[] => [
-  'nice',
-  `-n${Math.max(0, (kind === 'node' ? 0 : COMMAND_PRIORITY) - getPriority())}`,
-];
+export const niceness = (): string[] => ['nice', `-n${Math.max(0, -getPriority())}`];
 
 /** Returns false if the condition has not become true in time. It is evaluated at least once. */
 export async function within(limitMs: number, condition: () => boolean | Promise<boolean>): Promise<boolean> {

@@ -61,7 +61,7 @@ export class Company {
     };
     const envOf = (id: string) => ({ ...env, FLOTILLA_BIND_ADDRESS: nodeAddress(id) });
     const cluster = await Cluster.prepare({ nodes, backends: 0, setup: 'init', code, envOf });
-    for (const node of cluster.nodes) node.process.within = niceness('node');
+    for (const node of cluster.nodes) node.process.within = niceness();
     const company = new Company(services, cluster, code);
     await cluster.start({
       listeners: [{ name: 'http', port: 80, protocol: 'http' }],
@@ -131,7 +131,7 @@ export class Company {
     const { code, stdout, stderr } = await flotillaProcess([...command.split(' '), ...args], {
       env,
       code: this.code,
-      within: niceness('command'),
+      within: niceness(),
     });
     const text = stdout + stderr;
     const isSecret = ['tokens create', 'get', 'backup'].includes(command);

@@ -64,7 +64,7 @@ export async function undo(site: Site, previous: Spec, way: string, graceMs: num
   else succeeded('rollback', result);
   await site.confirm('no memory', graceMs);
   // The team reverts its commit too, or the next one would undo the rollback and need a decision.
-  if (result?.code === 0) await site.must('apply', ...site.file());
+  if (result?.code === 0) await site.must('apply', ...site.file(), '--overwrite');
 }
 
 export async function editAndUndo(site: Site, [change = '', way = '']: readonly string[]): Promise<void> {

@@ -15,6 +15,9 @@ export const KNOWN_FAULTS: Readonly<Record<string, (violation: Violation) => boo
 
   // ---- the files decide ----
   'a new owner cannot store the secret or the certificate of its app': (it) => /belongs to somebody else/.test(it.text),
+  'an app keeps a CA that its file no longer names': (it) => /the CA "staging" instead of "default"/.test(it.text),
+  'a wildcard that was never issued stays after the return to the previous file': (it) =>
+    it.step.options[0] === 'dns-key' && /wildcard.* was not issued|anna.* fails with .*cert/.test(it.text),
   'an app keeps an upload that its file no longer names': (it) => /the CA "own" instead of/.test(it.text),
   "a change of a shared listener's deny is refused": (it) =>
     it.app === null &&

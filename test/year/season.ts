@@ -12,6 +12,7 @@ import { Broken } from './site.ts';
 import { type Act, type AppStep, CREATE, describeStep, type Step, type Story } from './story.ts';
 
 const NODE_STEP_GAP_MAX_MS = 12_000;
+const TEAM_GAP_MS = 500;
 const ADMIN_LOG_MAX_COUNT = 8;
 export const FINAL_STEP: Step = { name: 'apply the final files', options: [] };
 
@@ -93,6 +94,8 @@ class Season {
     const playAll = async (own: readonly AppStep[], position: number): Promise<void> => {
       let app = this.#apps[position]!;
       app.adminStep = null;
+      // If all teams began at once, their commands would overload the machine.
+      if (admin === null && own.length > 0) await pass(position * TEAM_GAP_MS);
       for (const step of own) {
         // An app that cannot even be created gets another chance in the next act.
         const needsSuccessor = app.hasEnded && admin === null && (step === CREATE || app.played.length > 1);

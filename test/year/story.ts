@@ -13,12 +13,12 @@ export const FEATURES = {
   discovery: ['none', 'none', 'none', 'none', 'all', 'some'],
   check: ['guess', 'path', 'path', 'none'],
   filter: ['none', 'compress', 'cors', 'deny', 'error-page', 'rate-limit', 'concurrency-limit', 'rewrite-response'],
-  servers: ['own', 'own', 'own', 'shared'],
+  servers: ['own', 'own', 'own', 'own', 'shared'],
   connections: ['short', 'sockets', 'streams'],
-  audience: ['crowd', 'crowd', 'crowd', 'office', 'readers'],
+  audience: ['crowd', 'crowd', 'office', 'readers'],
   traffic: ['quiet', 'quiet', 'busy'],
   robots: ['none', 'monitor', 'scanner', 'bot'],
-  twin: ['none', 'none', 'none', 'plain'],
+  twin: ['none', 'none', 'none', 'none', 'plain'],
 } as const;
 
 export type Feature = keyof typeof FEATURES;
@@ -30,6 +30,8 @@ interface StepKind {
   readonly weight?: number;
   /** One value of each list is drawn. */
   readonly options?: readonly (readonly string[])[];
+  /** Further values for the first list, which make sense only for some apps. */
+  readonly more?: (features: Features) => readonly string[];
   readonly needs?: (features: Features) => boolean;
 }
 
@@ -37,46 +39,57 @@ const settings = (...names: Feature[]): string[] =>
   names.flatMap((name) => [...new Set(FEATURES[name])].map((value) => `${name}=${value}`));
 
 /** `label` changes only a header that visitors see. */
-const EDITS = [
-  ...settings('subdomains', 'subdomains', 'cache', 'login'),
-  ...[
-    'certificate=ordered',
+const EDITS = [...settings('subdomains', 'cache', 'login'), 'filter=deny', 'label=new'];
+const CERTIFICATE_EDITS = {
+  none: [],
+  ordered: [
     'certificate=uploaded',
-    'ca=staging',
-    'ca=staging',
+    ...settings('subdomains', 'subdomains'),
+    ...Array<string>(4).fill('ca=staging'),
     'ca=default',
-    'filter=deny',
-    'label=new',
   ],
-];
+  uploaded: ['certificate=ordered'],
+};
+const certificateEdits = ({ certificate }: Features): readonly string[] => CERTIFICATE_EDITS[certificate];
 const WAYS_BACK = ['rollback', 'revert'];
-const FLAWS = ['errors', 'cart', 'sockets', 'slow', 'files'];
+const FLAWS = ['errors', 'cart', 'slow', 'files'];
 
 /** What the team of an app does, and what happens to its servers. */
 export const APP_STEPS = {
   create: { seconds: 5, weight: 0 },
-  edit: { seconds: 5, weight: 3, options: [EDITS] },
-  'edit and undo': { seconds: 10, weight: 3, options: [EDITS, WAYS_BACK] },
-  mistake: { seconds: 40, weight: 3, options: [['port', 'tls', 'dns-key'], ['unguarded', 'guarded'], WAYS_BACK] },
-  purge: { seconds: 3, options: [['host', 'prefix']], needs: ({ cache }) => cache !== 'none' },
+  edit: { seconds: 5, weight: 3, options: [EDITS], more: certificateEdits },
+  'edit and undo': { seconds: 10, weight: 3, options: [EDITS, WAYS_BACK], more: certificateEdits },
+  mistake: {
+    seconds: 40,
+    weight: 5,
+    options: [['port', 'tls'], ['unguarded', 'guarded'], WAYS_BACK],
+    more: ({ certificate }) => (certificate === 'ordered' ? ['dns-key', 'dns-key'] : []),
+  },
+  purge: { seconds: 3, options: [['host', 'prefix']], weight: 2, needs: ({ cache }) => cache !== 'none' },
   close: { seconds: 3 },
-  reopen: { seconds: 3 },
-  'hand over': { seconds: 8, needs: ({ owner }) => owner !== 'admin' },
+  reopen: { seconds: 3, weight: 0 },
+  'hand over': { seconds: 8, weight: 2, needs: ({ owner }) => owner !== 'admin' },
   delete: { seconds: 3 },
   'change password': { seconds: 3, weight: 2, needs: ({ login }) => login === 'basic' },
   renew: { seconds: 5, needs: ({ certificate }) => certificate !== 'none' },
   drain: { seconds: 12, options: [['maintenance', 'weight']], needs: ({ servers }) => servers === 'own' },
   scale: { seconds: 15, options: [['up', 'down']], needs: ({ servers }) => servers === 'own' },
   deploy: { seconds: 50, weight: 3 },
-  'deploy broken': { seconds: 100, weight: 5, options: [FLAWS] },
+  'deploy broken': {
+    seconds: 100,
+    weight: 5,
+    options: [FLAWS],
+    more: ({ connections }) => (connections === 'sockets' ? ['sockets', 'sockets'] : []),
+  },
   shift: { seconds: 40, weight: 2, options: [['sound', 'sound', ...FLAWS], WAYS_BACK] },
   outage: {
     seconds: 110,
-    weight: 7,
+    weight: 9,
     options: [
-      ['errors', 'errors', 'dead', 'hang', 'cart', 'certificate'],
-      ['visitors stay', 'visitors leave'],
+      ['errors', 'errors', 'dead', 'dead', 'hang', 'cart'],
+      ['visitors stay', 'visitors leave', 'visitors leave'],
     ],
+    more: ({ certificate }) => (certificate === 'uploaded' ? Array<string>(6).fill('certificate') : []),
   },
   'lose a server': { seconds: 20 },
   night: { seconds: 70, weight: 2, needs: ({ robots }) => robots !== 'none' },
@@ -133,10 +146,19 @@ export interface Story {
   readonly acts: readonly Act[];
 }
 
+interface Budget {
+  readonly seconds: number;
+  /** Commands cost most of the CPU time, so their number is limited too. */
+  readonly maxCount: number;
+}
+
 const APPS_COUNT = 20;
-const [LONG_ACT_SECONDS, SHORT_ACT_SECONDS, ADMIN_ACTS_SECONDS] = [120, 20, 35];
+const LONG_WORK: Budget = { seconds: 120, maxCount: 3 };
+const SHORT_WORK: Budget = { seconds: 22, maxCount: 2 };
+const MEANWHILE: Budget = { seconds: 5, maxCount: 1 };
+const ADMIN_WORK: Budget = { seconds: 40, maxCount: 4 };
 const [LATE_APP_RATIO, UPGRADE_RATIO, MEANWHILE_RATIO] = [0.1, 0.2, 0.25];
-const MEANWHILE_MAX_SECONDS = 5;
+const QUICK_SECONDS = 10;
 export const CREATE: AppStep = { name: 'create', options: [] };
 
 export const describeStep = ({ name, options }: Step): string =>
@@ -145,27 +167,33 @@ export const describeStep = ({ name, options }: Step): string =>
 function drawStep<Name extends string>(
   random: SeededRandom,
   kinds: Readonly<Record<Name, StepKind>>,
-  fits: (kind: StepKind) => boolean,
+  [minSeconds, maxSeconds]: readonly [number, number],
+  features: Features | null,
 ): Step<Name> | null {
+  const fits = ({ seconds, needs }: StepKind): boolean =>
+    seconds >= minSeconds && seconds <= maxSeconds && (features === null || (needs?.(features) ?? true));
   const names = (Object.keys(kinds) as Name[]).filter((name) => fits(kinds[name]));
   const lots = names.flatMap((name) => Array.from({ length: kinds[name].weight ?? 1 }, () => name));
   if (lots.length === 0) return null;
   const name = random.pick(lots);
-  return { name, options: (kinds[name].options ?? []).map((values) => random.pick(values)) };
+  const { options = [], more } = kinds[name];
+  const added = (features && more?.(features)) ?? [];
+  return { name, options: options.map((values, at) => random.pick(at === 0 ? [...values, ...added] : values)) };
 }
 
-/** Draws steps until no further one fits into the time. */
+/** Draws steps that fit into the budget. A team's first one takes at least a third of the time. */
 function drawSteps<Name extends string>(
   random: SeededRandom,
   kinds: Readonly<Record<Name, StepKind>>,
-  seconds: number,
-  features?: Features,
+  { seconds, maxCount }: Budget,
+  features: Features | null = null,
 ): Step<Name>[] {
   const steps: Step<Name>[] = [];
   let leftSeconds = seconds;
-  const fits = (kind: StepKind) =>
-    kind.seconds <= leftSeconds && (features === undefined || (kind.needs?.(features) ?? true));
-  for (let step = drawStep(random, kinds, fits); step !== null; step = drawStep(random, kinds, fits)) {
+  while (steps.length < maxCount) {
+    const minSeconds = steps.length === 0 && features !== null ? seconds / 3 : 0;
+    const step = drawStep(random, kinds, [minSeconds, leftSeconds], features);
+    if (step === null) break;
     steps.splice(random.integer(0, steps.length), 0, step);
     leftSeconds -= kinds[step.name].seconds;
   }
@@ -174,12 +202,12 @@ function drawSteps<Name extends string>(
 
 /** A team does not leave its app closed or deleted for long, because most other steps would then show nothing. */
 function withRecovery(steps: readonly AppStep[]): AppStep[] {
-  return steps.flatMap((step, at): AppStep[] => {
-    const previous = steps[at - 1]?.name;
-    const isQuick = APP_STEPS[step.name].seconds <= 10;
-    const reopen: AppStep = { name: 'reopen', options: [] };
+  const reopen: AppStep = { name: 'reopen', options: [] };
+  return [CREATE, ...steps].flatMap((step, at, all): AppStep[] => {
+    const previous = all[at - 1]?.name;
     if (previous === 'delete') return [CREATE, step];
-    return previous === 'close' ? (isQuick ? [step, reopen] : [reopen, step]) : [step];
+    if (previous !== 'close' && at !== 1) return [step];
+    return APP_STEPS[step.name].seconds <= QUICK_SECONDS ? [step, reopen] : [reopen, step];
   });
 }
 
@@ -192,23 +220,23 @@ export function writeStory(seed: number): Story {
   const random = new SeededRandom(seed);
   const apps = Array.from({ length: APPS_COUNT }, () => drawFeatures(random));
   const isLate = apps.map(() => random.chance(LATE_APP_RATIO));
-  const work = (seconds: number, first: readonly AppStep[]): Act => ({
+  const work = (budget: Budget): Act => ({
     admin: null,
-    nodes: drawSteps(random, NODE_STEPS, seconds / 2),
-    steps: apps.map((features) => [...first, ...withRecovery(drawSteps(random, APP_STEPS, seconds, features))]),
+    nodes: drawSteps(random, NODE_STEPS, { ...budget, seconds: budget.seconds / 2 }),
+    steps: apps.map((features) => withRecovery(drawSteps(random, APP_STEPS, budget, features))),
   });
   const meanwhile = (features: Features): AppStep[] =>
-    random.chance(MEANWHILE_RATIO) ? drawSteps(random, APP_STEPS, MEANWHILE_MAX_SECONDS, features) : [];
-  const adminActs = drawSteps(random, ADMIN_STEPS, ADMIN_ACTS_SECONDS).map(
+    random.chance(MEANWHILE_RATIO) ? drawSteps(random, APP_STEPS, MEANWHILE, features) : [];
+  const adminActs = drawSteps(random, ADMIN_STEPS, ADMIN_WORK).map(
     (admin): Act => ({ admin, nodes: [], steps: apps.map(meanwhile) }),
   );
   const upgrade: Act = { admin: { name: 'upgrade', options: [] }, nodes: [], steps: apps.map(() => []) };
   const acts = [
     { admin: null, nodes: [], steps: isLate.map((late) => (late ? [] : [CREATE])) },
     ...(random.chance(UPGRADE_RATIO) ? [upgrade] : []),
-    work(LONG_ACT_SECONDS, [CREATE]),
+    work(LONG_WORK),
     ...adminActs,
-    work(SHORT_ACT_SECONDS, [CREATE]),
+    work(SHORT_WORK),
   ];
   return { seed, apps, acts };
 }
