@@ -93,8 +93,12 @@ export async function outage(site: Site, [drawn = '', visitors]: readonly string
   if (visitors === 'visitors leave' && failing.length > 0 && !failing.some((key) => earlier.has(key))) {
     site.note('the visitors leave');
     site.hasVisitors = false;
-    const hasEnded = await site.pass(ABANDONED_MS, () => failing.every((key) => !site.problems.has(key)));
-    if (hasEnded) throw new Broken('truthful', `${failing.join(', ')} has ENDED, although nothing was repaired`);
+    const hasEnded = await site.pass(ABANDONED_MS, () => failing.some((key) => !site.problems.has(key)));
+    if (hasEnded)
+      throw new Broken(
+        'truthful',
+        `${failing.find((key) => !site.problems.has(key))} has ENDED, although nothing was repaired`,
+      );
   }
   await repairServers(site, kind);
   site.hasVisitors = true;

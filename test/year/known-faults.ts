@@ -12,19 +12,35 @@ export const KNOWN_FAULTS: Readonly<Record<string, (violation: Violation) => boo
     it.step.options[0] === 'tls' && /^apply says/.test(it.text),
   'apply says Serving if a backend without a health check is closed': (it) =>
     it.app?.spec.check === 'none' && it.step.options[0] !== 'tls' && /^apply says Serving.* 50[23]/.test(it.text),
+  'a stale page or a scanner ends an outage': (it) =>
+    /has ENDED/.test(it.text) && (it.app?.spec.cache !== 'none' || it.app.spec.robots === 'scanner'),
+  'the cache hides a dead application from the pager': (it) =>
+    isIn(it, 'outage') && it.app?.spec.cache !== 'none' && /is not announced|only the twin/.test(it.text),
+  'an outage for one office is not announced': (it) =>
+    it.app?.spec.audience === 'office' && /is not announced/.test(it.text),
+  'a guard takes hits for a healthy backend': (it) =>
+    it.app?.spec.cache !== 'none' && /^apply says healthy/.test(it.text),
+  'a lone bot pages': (it) => it.app?.spec.robots === 'bot' && /^site-failing is critical.*server-error/.test(it.text),
 
   // ---- the files decide ----
   'a new owner cannot store the secret or the certificate of its app': (it) => /belongs to somebody else/.test(it.text),
   'an app keeps a CA that its file no longer names': (it) => /the CA "staging" instead of "default"/.test(it.text),
   'a wildcard that was never issued stays after the return to the previous file': (it) =>
     it.step.options[0] === 'dns-key' && /wildcard.* was not issued|anna.* fails with .*cert/.test(it.text),
+  'the certificate of a host goes before the wildcard that replaces it is issued': (it) =>
+    /^subdomains=/.test(it.step.options[0] ?? '') &&
+    it.app?.spec.certificate === 'ordered' &&
+    /anna.* fails with .*cert/.test(it.text),
   'an app keeps an upload that its file no longer names': (it) => /the CA "own" instead of/.test(it.text),
   "a change of a shared listener's deny is refused": (it) =>
     it.app === null &&
     /deny/.test(`${it.step.name} ${it.step.options[0]}`) &&
     /CONFLICT.*this would change/.test(it.text),
   "a team's write makes the admin's cluster file fail": (it) =>
-    it.app === null && isIn(it, 'apply the cluster file') && /CONFLICT/.test(it.text),
+    it.app === null &&
+    isIn(it, 'apply the cluster file') &&
+    it.step.options[1] !== 'merge' &&
+    /CONFLICT|REVISION_MISMATCH/.test(it.text),
   'the cluster file brings a deleted app back': (it) =>
     isIn(it, 'apply the cluster file') && /although the host was removed/.test(it.text),
   "the admin's rollback reopens a closed app": (it) =>
@@ -41,8 +57,8 @@ export const KNOWN_FAULTS: Readonly<Record<string, (violation: Violation) => boo
   // ---- rollouts ----
   'a 404 is repeated on the other release, whose cookie ends the login': (it) =>
     hasPlayed(it, ...ROLLOUTS) && /logged out.* from their own server/.test(it.text),
-  'deploy finishes although one kind of request fails': (it) =>
-    ['slow', 'cart', 'sockets'].includes(it.step.options[0] ?? '') && /^deploy exits with 0/.test(it.text),
+  'a rollout finishes although one kind of request fails': (it) =>
+    ['slow', 'cart', 'sockets'].includes(it.step.options[0] ?? '') && /^(deploy|shift) exits with 0/.test(it.text),
   "deploy restarts a server that another team's app still uses": (it) =>
     it.rule === 'isolated' && isIn(it, 'deploy', 'deploy broken') && it.app?.features.owner !== 'admin',
 };

@@ -89,6 +89,7 @@ let [stepsCount, failedCount] = [0, 0];
 async function playAndReport(seed: number): Promise<void> {
   const story = writeStory(seed);
   const failures: Violation[] = [];
+  const shown = new Set<string>();
   progress(`season with --seed ${seed}`);
   await playSeason(story, {
     ...options,
@@ -106,8 +107,9 @@ async function playAndReport(seed: number): Promise<void> {
         console.log(`\nFAILED ${describe(violation)}\n`);
         return false;
       }
-      if (values.verbose === true && (name === OVERLOAD || !knownCounts.has(name)))
-        console.log(`\nknown (${name}) ${describe(violation)}\n`);
+      const example = `${name} ${violation.app?.position} ${describeStep(violation.step)}`;
+      if (values.verbose === true && !shown.has(example)) console.log(`\nknown (${name}) ${describe(violation)}\n`);
+      shown.add(example);
       knownCounts.set(name, (knownCounts.get(name) ?? 0) + 1);
       return true;
     },

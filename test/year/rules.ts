@@ -93,7 +93,8 @@ function wrongContent({ spec, ...intent }: Intent, { path, expected, response }:
 }
 
 /**
- * Returns why the response fits none of the intents that were in force during its request, or null.
+ * Returns why the response fits none of the intents that were in force during its request, or null. Without
+ * intents, the response only must not be somebody else's.
  */
 export function complaint(
   names: { app: string; application: string },
@@ -104,7 +105,8 @@ export function complaint(
     const access = wrongAccess(names.app, intent, exchange);
     return access !== undefined ? access : intent.isSound ? wrongContent(intent, exchange) : null;
   });
-  const text = foreignContent(names.application, exchange) ?? (complaints.includes(null) ? null : complaints.at(-1)!);
+  const text =
+    foreignContent(names.application, exchange) ?? (complaints.includes(null) ? null : (complaints.at(-1) ?? null));
   const { visit, method, path, response } = exchange;
   const cache = response.headers['cache-status'] === undefined ? '' : ` (${String(response.headers['cache-status'])})`;
   return (

@@ -183,9 +183,8 @@ export class Site implements Person {
     const response = await browser.send(request.method, request.path, request.headers);
     const { visit } = browser;
     const hasLeft = (this.company.serving.get(visit.node) ?? Infinity) > startMs;
-    const isExcused = response.page === null && hasLeft;
     const names = { app: this.name, application: this.application.name };
-    return { response, text: isExcused ? null : complaint(names, intents(), { ...request, visit, response }) };
+    return { response, text: complaint(names, hasLeft ? [] : intents(), { ...request, visit, response }) };
   }
 
   /** Records a violation that a visitor or the pager has noticed. */
@@ -239,7 +238,11 @@ export class Site implements Person {
     if (!this.log.some((line) => line.endsWith(text)))
       this.note(`the file ${hash('sha1', text).slice(0, 4)} is ${text}`);
     const path = this.company.services.file(`${this.name}-${hash('sha1', text).slice(0, 4)}.json`, text);
-    return [path, '--yes', ...(this.company.hasDefaultRoute ? ['--take-over'] : [])];
+    return [path, ...this.confirmations];
+  }
+
+  get confirmations(): string[] {
+    return ['--yes', ...(this.company.hasDefaultRoute ? ['--take-over'] : [])];
   }
 
   /** Issues a certificate for the next upload, and returns its serial number. */
