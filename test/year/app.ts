@@ -34,7 +34,7 @@ const PLAYS: Readonly<Record<AppStep['name'], readonly [isPossible: (intent: Int
   'change password': [(intent) => exists(intent) && intent.spec.login === 'basic', file.changePassword],
   renew: [(intent) => exists(intent) && intent.spec.certificate !== 'none', file.renew],
   drain: [knowsServers, release.drain],
-  scale: [isOpen, release.scale],
+  scale: [knowsServers, release.scale],
   deploy: [knowsServers, release.deploy],
   'deploy broken': [knowsServers, release.deployBroken],
   shift: [isOpen, release.shift],

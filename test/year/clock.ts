@@ -18,12 +18,15 @@ let [patientMs, runnableCount, tickedMs, stalledMs] = [0, 0, performance.now(), 
 
 setInterval(() => {
   const nowMs = performance.now();
-  if (nowMs - tickedMs > STALL_MS || runnableCount > STALL_RUNNABLE_COUNT) stalledMs = nowMs;
+  if (nowMs - tickedMs > STALL_MS || isExhausted()) stalledMs = nowMs;
   tickedMs = nowMs;
   const count = Number.parseInt(readFileSync('/proc/loadavg', 'utf8').split(' ')[3] ?? '', 10);
   runnableCount += (count - runnableCount) / 10;
   patientMs += isOverloaded() ? TICK_MS * OVERLOADED_SPEED : TICK_MS;
 }, TICK_MS).unref();
+
+/** While this is true, visitors wait. */
+export const isExhausted = (): boolean => runnableCount > STALL_RUNNABLE_COUNT;
 
 export const isOverloaded = (): boolean => runnableCount > RUNNABLE_MAX_COUNT;
 

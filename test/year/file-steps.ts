@@ -146,7 +146,10 @@ export async function renew(site: Site): Promise<void> {
   if (site.spec.certificate === 'uploaded') {
     site.allow({ serial: await site.issue() });
     await site.must(...site.uploads().at(-1)!);
-  } else await site.must('certs renew', hostOf(site.name).replaceAll('.', '-'));
-  await pass(DWELL_MS);
-  await site.confirm('truthful');
+    return site.confirm('truthful');
+  }
+  const before = await site.serials();
+  await site.must('certs renew', hostOf(site.name).replaceAll('.', '-'));
+  const isRenewed = await site.until(RECOVERY_MS, async () => (await site.serials()).isDisjointFrom(before));
+  if (!isRenewed) throw new Broken('truthful', 'visitors still get the previous certificate');
 }

@@ -47,7 +47,8 @@ function watchFailures(site: Site): () => number {
 async function breakServers(site: Site, kind: string): Promise<void> {
   if (kind === 'certificate') {
     site.allow({ serial: await site.issue(LAST_CERTIFICATE_MS) });
-    await site.must(...site.uploads().at(-1)!);
+    // On a busy machine, it may have expired before it is stored, which needs a decision.
+    await site.must(...site.uploads().at(-1)!, '--change-apps', site.name);
     return pass(LAST_CERTIFICATE_MS);
   }
   site.note(`all servers fail: ${kind}`);

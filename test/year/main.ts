@@ -74,7 +74,7 @@ function describe({ rule, text, step, app, log }: Violation): string {
 
 /** An overload can explain failed requests and their consequences, but no wrong response. */
 const OF_OVERLOAD =
-  /fails with|gets 50[234]|from another server|is critical|not announced|requests fail|^(deploy|apply) exits with (1|69): (?!flotilla: [A-Z])/;
+  /fails with .*(ECONNRESET|EPIPE|AbortError|hang up|disconnected before)|gets 50[234]|from another server|is critical|requests fail, and \d|^deploy exits with 1: flotilla: [a-z]|exits with 69/;
 const OVERLOAD = 'no fault: the machine was so overloaded that servers or nodes stood still';
 
 function knownAs(violation: Violation): string | undefined {
@@ -104,7 +104,7 @@ async function playAndReport(seed: number): Promise<void> {
       if (name === undefined) {
         failedCount++;
         failures.push(violation);
-        console.log(`\nFAILED ${describe(violation)}\n`);
+        console.log(`\nFAILED ${describe(violation)}\nTo replay it: npm run year -- --seed ${seed}\n`);
         return false;
       }
       const example = `${name} ${violation.app?.position} ${describeStep(violation.step)}`;

@@ -9,7 +9,8 @@ import { Broken, type Site, succeeded } from './site.ts';
 /** A rollout that has harmed this many requests before its last step has had the evidence to stop. */
 const HARMED_MIN_COUNT = 4;
 /** A name may keep an address that it has dropped for this long. */
-const DISCOVERY_MS = 4_000 * DNS_TTL_SECONDS;
+const DISCOVERY_MS = 3_000 * DNS_TTL_SECONDS;
+const DRAIN_MS = 10_000;
 
 const nextRelease = (site: Site): string => `r${site.intents.length + 1}`;
 
@@ -82,10 +83,16 @@ export async function shift(site: Site, [flaw = '', way = '']: readonly string[]
   for (const server of site.nextServers) server.flaw = 'sound';
 }
 
-/** Takes one server out of service, restarts it, and puts it back. */
+/** Takes one server out of service, and puts it back. A mere drain must keep its sessions. */
 export async function drain(site: Site, [way]: readonly string[]): Promise<void> {
   const server = site.servers[0]!;
   const backend = `${site.name}/${server.id}`;
+  if (way === 'sessions') {
+    await site.must('drain', backend);
+    await site.pass(DRAIN_MS);
+    await site.must('undrain', backend, '--wait');
+    return;
+  }
   site.allow({ movesSessions: true });
   if (way === 'weight') await site.must('weight', backend, '0');
   await site.must('maintenance', backend, '--wait');
@@ -96,19 +103,24 @@ export async function drain(site: Site, [way]: readonly string[]): Promise<void>
   await site.confirm('truthful');
 }
 
-export async function scale(site: Site, [direction]: readonly string[]): Promise<void> {
-  const removed = direction === 'down' && site.servers.length > 2 ? site.servers.pop() : undefined;
-  if (removed === undefined)
-    site.servers.push(await Object.assign(site.newServer(), { release: site.intent.release }).start());
+/** Adds a server, or replaces the oldest one. */
+export async function scale(site: Site, [how]: readonly string[]): Promise<void> {
+  const removed = how === 'replace' ? site.servers.shift() : undefined;
+  const added = await Object.assign(site.newServer(), { release: site.intent.release }).start();
+  site.servers.push(added);
   const spec = { ...site.spec, backends: site.servers.map(({ address }) => address) };
   site.note(`the servers are now ${spec.backends.join(', ')}`);
   site.allow({ movesSessions: removed !== undefined });
   if (spec.discovery === 'none') await applySpec(site, spec);
-  else {
-    site.allow({ spec });
-    await site.pass(DISCOVERY_MS);
-    await site.confirm('served');
-  }
-  // The server's address may now go to anybody, so a request that still arrives there is a violation.
-  if (removed !== undefined) setTimeout(() => (removed.release = 'of a removed server'), DWELL_MS).unref();
+  else site.allow({ spec });
+  const isUsed = await site.until(RECOVERY_MS, async () => {
+    await site.inspect(site.intent);
+    return added.visitsCount > 0;
+  });
+  if (!isUsed) throw new Broken('served', `the new server ${added.address} gets no visitors`);
+  if (removed === undefined) return site.settle();
+  await site.until(spec.discovery === 'none' ? DWELL_MS : DISCOVERY_MS, () => false);
+  // The address may now go to anybody, so a request that still arrives there is a violation.
+  removed.release = 'of a removed server';
+  await site.confirm('served');
 }

@@ -106,7 +106,8 @@ export function complaint(
     return access !== undefined ? access : intent.isSound ? wrongContent(intent, exchange) : null;
   });
   const text =
-    foreignContent(names.application, exchange) ?? (complaints.includes(null) ? null : (complaints.at(-1) ?? null));
+    foreignContent(names.application, exchange) ??
+    (complaints.includes(null) ? null : [...new Set(complaints)].join(', or else ') || null);
   const { visit, method, path, response } = exchange;
   const cache = response.headers['cache-status'] === undefined ? '' : ` (${String(response.headers['cache-status'])})`;
   return (

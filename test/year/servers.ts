@@ -29,8 +29,8 @@ const DIRECTIVES: Readonly<Record<Features['framework'], readonly [open: string,
   plain: ['max-age=5', 'private'],
   next: ['s-maxage=60, stale-while-revalidate=600', 's-maxage=31536000'],
   express: ['public, max-age=0', 'public, max-age=0'],
-  django: ['public, max-age=120', 'private, no-store'],
-  careless: ['max-age=120', 'max-age=300'],
+  django: ['public, max-age=3600', 'private, no-store'],
+  careless: ['max-age=600', 'max-age=300'],
 };
 
 /** What the servers of one app have in common. */
@@ -62,6 +62,7 @@ export class Server {
   /** One of the flaws of a release or an outage, `tls` for a server that wants TLS, or `sound`. */
   flaw = 'sound';
   startsCount = 0;
+  visitsCount = 0;
   readonly #app: Application;
   #sessions = new Map<string, string>();
   readonly #http = createServer({ keepAliveTimeout: 0 }, (request, response) => {
@@ -128,7 +129,10 @@ export class Server {
   async #respond(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const { url: path = '', headers } = request;
     const isHarmed = this.#isHarmed(path);
-    if (isHarmed && headers['x-visitor'] !== undefined) this.#app.harmedCount++;
+    if (headers['x-visitor'] !== undefined) {
+      this.visitsCount++;
+      if (isHarmed) this.#app.harmedCount++;
+    }
     if (isHarmed && this.flaw === 'hang') return;
     if (isHarmed && this.flaw === 'slow') await pass(SLOW_MS);
     else if (isHarmed) return void response.writeHead({ tls: 400, files: 404 }[this.flaw] ?? 500).end();

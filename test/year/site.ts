@@ -160,6 +160,16 @@ export class Site implements Person {
     return complaints.find((text) => text !== null) ?? null;
   }
 
+  /** Returns the serial numbers of the certificates that the nodes present for the main host. */
+  async serials(): Promise<Set<string>> {
+    const serials = this.company.serving.keys().map(async (node) => {
+      const visitor = { address: visitorAddress(INSPECTOR), cookies: new Map(), user: null };
+      using browser = this.browser(visitor, { node, host: hostOf(this.name), password: null });
+      return (await browser.send('GET', '/ready')).certificate?.serial ?? [];
+    });
+    return new Set((await Promise.all(serials)).flat());
+  }
+
   browser(
     visitor: Visitor,
     visit: { node: string; host: string; password: string | null; acceptsAnyCertificate?: boolean },

@@ -2,7 +2,7 @@
 import type { SeededRandom } from '../harness/random.ts';
 import { visitedHosts } from './app-file.ts';
 import type { Browser, Response, Visitor } from './browser.ts';
-import { pass } from './clock.ts';
+import { isExhausted, pass } from './clock.ts';
 import { visitorAddress } from './network.ts';
 import { Broken, type Site } from './site.ts';
 
@@ -102,7 +102,7 @@ export class Visitors {
   #browser(visitor: Visitor, wanted: string | undefined, lacksPassword = false): Browser | null {
     const site = this.#site;
     const nodes = [...site.company.serving.keys()];
-    if (nodes.length === 0 || site.isBroken) return null;
+    if (nodes.length === 0 || site.isBroken || isExhausted()) return null;
     const node = wanted ?? this.#random.pick(nodes);
     const hosts = visitedHosts(site.name, site.spec);
     // A browser keeps the cookies of each host apart, so members stay with one.
