@@ -14,6 +14,8 @@ const CALM_WITHIN_MS = 100;
 /** The election and the other effects of a stopped node end within this time. */
 const AFTERMATH_MS = 5_000;
 const REPETITIONS_MAX_COUNT = 3;
+/** A command that hangs ends with exit code 124. */
+const COMMAND_TIMEOUT = '8m';
 
 export interface Result {
   readonly code: number | null;
@@ -131,7 +133,7 @@ export class Company {
     const { code, stdout, stderr } = await flotillaProcess([...command.split(' '), ...args], {
       env,
       code: this.code,
-      within: niceness(),
+      within: [...niceness(), 'timeout', COMMAND_TIMEOUT],
     });
     const text = stdout + stderr;
     const isSecret = ['tokens create', 'get', 'backup'].includes(command);

@@ -2,8 +2,6 @@
 import type { Violation } from './rules.ts';
 
 const isIn = ({ step }: Violation, ...names: string[]): boolean => names.includes(step.name);
-const hasPlayed = ({ app }: Violation, ...names: string[]): boolean =>
-  app?.steps.some(({ name }) => names.includes(name)) === true;
 const ROLLOUTS = ['deploy', 'deploy broken', 'shift'];
 
 export const KNOWN_FAULTS: Readonly<Record<string, (violation: Violation) => boolean>> = {
@@ -56,9 +54,13 @@ export const KNOWN_FAULTS: Readonly<Record<string, (violation: Violation) => boo
 
   // ---- rollouts ----
   'a 404 is repeated on the other release, whose cookie ends the login': (it) =>
-    hasPlayed(it, ...ROLLOUTS) && /logged out.* from their own server/.test(it.text),
+    it.app?.steps.slice(-3).some(({ name }) => ROLLOUTS.includes(name)) === true &&
+    /logged out.* from their own server/.test(it.text),
   'a rollout finishes although one kind of request fails': (it) =>
     ['slow', 'cart', 'sockets'].includes(it.step.options[0] ?? '') && /^(deploy|shift) exits with 0/.test(it.text),
   "deploy restarts a server that another team's app still uses": (it) =>
-    it.rule === 'isolated' && isIn(it, 'deploy', 'deploy broken') && it.app?.features.owner !== 'admin',
+    it.rule === 'isolated' &&
+    isIn(it, 'deploy', 'deploy broken') &&
+    it.app?.features.owner !== 'admin' &&
+    /gets 50[23]/.test(it.text),
 };

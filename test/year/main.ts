@@ -49,7 +49,7 @@ if (!(minutes >= 0) || !Number.isInteger(firstSeed) || !existsSync(join(clone, '
 // The release may have to be installed, which needs the network.
 const released = hasRelease(PREVIOUS_RELEASE.commit) ? await releasedCode(PREVIOUS_RELEASE.commit) : null;
 const code = values.previous === true ? (released ?? usage()) : values.code === undefined ? REPOSITORY : clone;
-enterNetwork();
+await enterNetwork();
 takePriority();
 // Nodes and commands start much faster from the bundles of their checkout.
 const loader = join(REPOSITORY, '.tools/use-bundles.mjs');

@@ -1,5 +1,6 @@
 /** The company's network: a namespace without a route out, in which each node, server and visitor has an address. */
-import { execFileSync, spawnSync } from 'node:child_process';
+import { execFileSync, spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -14,8 +15,8 @@ export const serverAddress = (number: number): string => `10.2.${Math.floor(numb
 /** Each visitor has a network of its own, because the product may count neighbors as one client. */
 export const visitorAddress = (number: number): string => `10.${10 + Math.floor(number / 250)}.${number % 250}.9`;
 
-/** Runs this program again in new namespaces, and exits with it. All its processes end with it, even if it is killed. */
-export function enterNetwork(): void {
+/** Runs this program again in new namespaces, and exits with it. All its processes end with it. */
+export async function enterNetwork(): Promise<void> {
   const folder = process.env[INSIDE];
   if (folder !== undefined) {
     writeFileSync(join(folder, 'resolv.conf'), `nameserver ${SERVICES_ADDRESS}\n`);
@@ -35,12 +36,12 @@ export function enterNetwork(): void {
     process.exit(EXIT_UNAVAILABLE);
   }
   const own = mkdtempSync(join(tmpdir(), 'flotilla-year-'));
-  // Ctrl-C also reaches the child, and this process stays to remove the files.
-  process.on('SIGINT', () => {});
-  // The shell is the first process of the namespace, so it collects orphans, and lets signals reach the program.
+  // The shell is the first process of the namespace, so it collects the orphans.
   const command = ['sh', '-c', '"$@"; exit $?', 'sh', process.execPath, ...process.argv.slice(1)];
   const env = { ...process.env, [INSIDE]: own, TMPDIR: own };
-  const { status } = spawnSync('unshare', [...flags, ...command], { stdio: 'inherit', env });
+  const child = spawn('unshare', [...flags, ...command], { stdio: 'inherit', env });
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => child.kill('SIGKILL'));
+  const [status] = (await once(child, 'close')) as [number | null];
   rmSync(own, { recursive: true, force: true, maxRetries: 5 });
   process.exit(status ?? 1);
 }
