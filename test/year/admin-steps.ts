@@ -10,8 +10,7 @@ import { visitorAddress } from './network.ts';
 import { rejoin, restart } from './node-steps.ts';
 import { Application, Server } from './servers.ts';
 import { Broken, type Site, succeeded } from './site.ts';
-import { SIMPLEST } from './app.ts';
-import type { ADMIN_STEPS } from './story.ts';
+import { type ADMIN_STEPS, SIMPLEST } from './story.ts';
 
 const REFUSED_WITHIN_MS = 10_000;
 

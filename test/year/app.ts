@@ -6,7 +6,7 @@ import * as incident from './incident-steps.ts';
 import * as release from './release-steps.ts';
 import type { Intent, Violation } from './rules.ts';
 import { Broken, Site } from './site.ts';
-import { type AppStep, CREATE, describeStep, FEATURES, type Features, type Step } from './story.ts';
+import { type AppStep, CREATE, describeStep, type Features, SIMPLEST, type Step } from './story.ts';
 import { Visitors } from './visitors.ts';
 
 /** A site may lose this much more of its requests than its twin. */
@@ -43,10 +43,6 @@ const PLAYS: Readonly<Record<AppStep['name'], readonly [isPossible: (intent: Int
   night: [isOpen, incident.night],
   surge: [isOpen, (site, _, visitors) => incident.surge(site, visitors)],
 };
-
-export const SIMPLEST = Object.fromEntries(
-  Object.entries(FEATURES).map(([name, [first]]) => [name, first]),
-) as Features;
 
 export interface Witness {
   readonly onStep: (name: string, features: Features) => void;

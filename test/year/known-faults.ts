@@ -7,7 +7,7 @@ const ROLLOUTS = ['deploy', 'deploy broken', 'shift'];
 export const KNOWN_FAULTS: Readonly<Record<string, (violation: Violation) => boolean>> = {
   // ---- what counts as a success ----
   'apply says Serving if the backend responds to everything with 400': (it) =>
-    it.step.options[0] === 'tls' && /^apply says/.test(it.text),
+    it.step.options[0] === 'tls' && it.text.startsWith('apply says'),
   'apply says Serving if a backend without a health check is closed': (it) =>
     it.app?.spec.check === 'none' && it.step.options[0] !== 'tls' && /^apply says Serving.* 50[23]/.test(it.text),
   'a stale page or a scanner ends an outage': (it) =>
@@ -17,7 +17,7 @@ export const KNOWN_FAULTS: Readonly<Record<string, (violation: Violation) => boo
   'an outage for one office is not announced': (it) =>
     it.app?.spec.audience === 'office' && /is not announced/.test(it.text),
   'a guard takes hits for a healthy backend': (it) =>
-    it.app?.spec.cache !== 'none' && /^apply says healthy/.test(it.text),
+    it.app?.spec.cache !== 'none' && it.text.startsWith('apply says healthy'),
   'a lone bot pages': (it) => it.app?.spec.robots === 'bot' && /^site-failing is critical.*server-error/.test(it.text),
 
   // ---- the files decide ----
@@ -26,7 +26,7 @@ export const KNOWN_FAULTS: Readonly<Record<string, (violation: Violation) => boo
   'a wildcard that was never issued stays after the return to the previous file': (it) =>
     it.step.options[0] === 'dns-key' && /wildcard.* was not issued|anna.* fails with .*cert/.test(it.text),
   'the certificate of a host goes before the wildcard that replaces it is issued': (it) =>
-    /^subdomains=/.test(it.step.options[0] ?? '') &&
+    it.step.options[0]?.startsWith('subdomains=') === true &&
     it.app?.spec.certificate === 'ordered' &&
     /anna.* fails with .*cert/.test(it.text),
   'an app keeps an upload that its file no longer names': (it) => /the CA "own" instead of/.test(it.text),

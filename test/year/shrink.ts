@@ -2,9 +2,8 @@
  * Shrinks a violation to one app with few features and steps. Apps are independent, so each round plays many smaller
  * versions of the app at once.
  */
-import { SIMPLEST } from './app.ts';
 import type { Violation } from './rules.ts';
-import type { Act, AppStep, Feature, Features, Story } from './story.ts';
+import { type Act, type AppStep, type Feature, type Features, SIMPLEST, type Story } from './story.ts';
 
 /** One app, with its steps in each act. */
 interface Version {

@@ -24,6 +24,10 @@ export const FEATURES = {
 export type Feature = keyof typeof FEATURES;
 export type Features = { readonly [Name in Feature]: (typeof FEATURES)[Name][number] };
 
+export const SIMPLEST = Object.fromEntries(
+  Object.entries(FEATURES).map(([name, [first]]) => [name, first]),
+) as Features;
+
 interface StepKind {
   /** About how long the step takes. */
   readonly seconds: number;
