@@ -5,6 +5,8 @@
 import type { Violation } from './rules.ts';
 import { type Act, type AppStep, type Feature, type Features, SIMPLEST, type Story } from './story.ts';
 
+const ROUNDS_MAX_COUNT = 3;
+
 /** One app, with its steps in each act. */
 interface Version {
   readonly features: Features;
@@ -53,14 +55,19 @@ export async function shrink(story: Story, violation: Violation, play: Play): Pr
   const all = simplifications(whole);
   for (const company of isAdmins ? [onlyLast, acts] : [acts.map(quiet), acts]) {
     const [unchanged, ...single] = await playAll(company, [whole, ...all.map((simplify) => simplify(whole))]);
-    const harmless = all.filter((_, at) => single[at] !== undefined);
-    if (harmless.length === 0 && unchanged === undefined) continue;
-    // Two parts may each be needless only because of the other, so the last round also tries the first few of them.
-    const combined = harmless.map((_, at) =>
-      harmless.slice(0, at + 1).reduce((version, simplify) => simplify(version), whole),
-    );
-    const results = combined.length > 1 ? await playAll(company, combined) : [];
-    return [unchanged, ...single, ...results].findLast((found) => found !== undefined) ?? null;
+    let harmless = all.filter((_, at) => single[at] !== undefined);
+    let [smallest, shortest] = [whole, [unchanged, ...single].findLast((found) => found !== undefined)];
+    if (shortest === undefined) continue;
+    // Two parts may each be needless only because of the other, so a round tries each number of simplifications.
+    for (let round = 0; round < ROUNDS_MAX_COUNT && harmless.length > 0; round++) {
+      let version = smallest;
+      const versions = harmless.map((simplify) => (version = simplify(version)));
+      const results = await playAll(company, versions);
+      const last = results.findLastIndex((found) => found !== undefined);
+      [smallest, shortest] = [versions[last] ?? smallest, results[last] ?? shortest];
+      harmless = harmless.slice(last + 2);
+    }
+    return shortest;
   }
   return null;
 }
