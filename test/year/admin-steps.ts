@@ -45,8 +45,9 @@ async function judged({ apps }: AdminScene, command: () => Promise<Pick<Result, 
 }
 
 async function verify(site: Site): Promise<void> {
-  const [first] = site.held ?? [];
-  if (first !== undefined) throw new Broken('isolated', first.message);
+  const held = site.held ?? [];
+  site.held = null;
+  for (const { message } of held) site.report(new Broken('isolated', message));
   await site.confirm('isolated');
 }
 

@@ -13,7 +13,9 @@ export const KNOWN_FAULTS: Readonly<Record<string, (violation: Violation) => boo
   'a stale page or a scanner ends an outage': (it) =>
     /has ENDED/.test(it.text) && (it.app?.spec.cache !== 'none' || it.app.spec.robots === 'scanner'),
   'the cache hides a dead application from the pager': (it) =>
-    isIn(it, 'outage') && it.app?.spec.cache !== 'none' && /is not announced|only the twin/.test(it.text),
+    isIn(it, 'outage') &&
+    it.app?.spec.cache !== 'none' &&
+    /is not announced: (\d|[1-8]\d|9[0-4]) %|only the twin/.test(it.text),
   'an outage for one office is not announced': (it) =>
     it.app?.spec.audience === 'office' && /is not announced/.test(it.text),
   'a guard takes hits for a healthy backend': (it) =>
@@ -44,7 +46,9 @@ export const KNOWN_FAULTS: Readonly<Record<string, (violation: Violation) => boo
   "the admin's rollback reopens a closed app": (it) =>
     isIn(it, 'roll the cluster back') && /although the app is closed/.test(it.text),
   'PUT /v1/config with keep reports success, and keeps the app': (it) =>
-    isIn(it, 'remove through the API') && it.step.options[0] === 'keep' && it.rule === 'truthful',
+    isIn(it, 'remove through the API') &&
+    it.step.options[0] === 'keep' &&
+    /although the host was removed/.test(it.text),
   'a team cannot take its own host from a default route': (it) => /from a route for all hosts/.test(it.text),
 
   // ---- pools ----

@@ -77,7 +77,11 @@ const OF_OVERLOAD =
   /fails with .*(ECONNRESET|EPIPE|AbortError|hang up|disconnected before)|gets 50[234]|from another server|is critical|requests fail, and \d|^deploy exits with 1: flotilla: [a-z]|exits with 69/;
 const OVERLOAD = 'no fault: the machine was so overloaded that servers or nodes stood still';
 
+/** Nothing excuses a response that belongs to somebody else. */
+const FOREIGN = /gets (a|the) page (of|\/)/;
+
 function knownAs(violation: Violation): string | undefined {
+  if (FOREIGN.test(violation.text)) return undefined;
   const [name] = Object.entries(KNOWN_FAULTS).find(([, matches]) => matches(violation)) ?? [];
   return name ?? (hasStalled() && OF_OVERLOAD.test(violation.text) ? OVERLOAD : undefined);
 }

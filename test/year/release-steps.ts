@@ -10,7 +10,7 @@ import { Broken, type Site, succeeded } from './site.ts';
 const HARMED_MIN_COUNT = 4;
 /** A name may keep an address that it has dropped for this long. */
 const DISCOVERY_MS = 3_000 * DNS_TTL_SECONDS;
-const DRAIN_MS = 10_000;
+const DRAIN_MS = 15_000;
 
 const nextRelease = (site: Site): string => `r${site.intents.length + 1}`;
 

@@ -80,7 +80,8 @@ export const APP_STEPS = {
     seconds: 12,
     weight: 3,
     options: [['maintenance', 'weight']],
-    more: ({ affinity }) => (affinity === 'cookie' ? Array<string>(4).fill('sessions') : []),
+    more: ({ affinity, audience }) =>
+      affinity === 'cookie' && audience !== 'readers' ? Array<string>(4).fill('sessions') : [],
     needs: ({ servers }) => servers === 'own',
   },
   scale: { seconds: 15, weight: 3, options: [['add', 'replace']], needs: ({ servers }) => servers === 'own' },
