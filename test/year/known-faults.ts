@@ -57,6 +57,8 @@ export const KNOWN_FAULTS: Readonly<Record<string, (violation: Violation) => boo
   'the learned limit starves servers that have no workers': (it) => isIn(it, 'surge') && it.rule === 'transparent',
 
   // ---- rollouts ----
+  'the errors that one bot provokes stop a sound release': (it) =>
+    it.app?.spec.robots === 'bot' && /^deploy exits with 1: .*requests.* failed/.test(it.text),
   'a 404 is repeated on the other release, whose cookie ends the login': (it) =>
     it.app?.steps.slice(-3).some(({ name }) => ROLLOUTS.includes(name)) === true &&
     /logged out.* from their own server/.test(it.text),

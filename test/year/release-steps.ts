@@ -28,8 +28,12 @@ async function runDeploy(site: Site, release: string, flaw: string): Promise<Res
       await server.restart(release, flaw);
     });
   }
-  const run = () => site.run('deploy', site.name, '--drain-timeout', '5s', '--timeout', '45s', '--', ...UPDATE_SCRIPT);
-  const result = await (flaw === 'sound' ? company.insist(run) : run());
+  const run = (...options: string[]) =>
+    site.run('deploy', site.name, '--drain-timeout', '5s', '--timeout', '45s', ...options, '--', ...UPDATE_SCRIPT);
+  let result = await (flaw === 'sound' ? company.insist(run) : run());
+  // The fix of a rejected release needs real requests, which a quiet site may lack. The team then follows the advice.
+  const [, signal] = /too few have arrived.*--accept (\w+)/.exec(result.text) ?? [];
+  if (flaw === 'sound' && signal !== undefined) result = await company.insist(() => run('--accept', signal));
   return { ...result, harmedCount };
 }
 
