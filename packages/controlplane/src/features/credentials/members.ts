@@ -61,7 +61,9 @@ function failureOf(host: ClusterHost, id: string, error: unknown, isRunning: boo
   if (code === 'UNREACHABLE') {
     // Removing a member is a change, which needs a quorum.
     const removal = host.status().quorum ? `, or run: flotilla members remove ${id}` : '';
-    const advice = isRunning ? 'It runs, so check its disk and its load' : `Start it if it is stopped${removal}`;
+    // The latest poll may be from just before the node died, and a refused connection is newer.
+    const isListening = isRunning && !errorText(error).includes('ECONNREFUSED');
+    const advice = isListening ? 'It runs, so check its disk and its load' : `Start it if it is stopped${removal}`;
     return { id, message: `${errorText(error).replace(`${id} at`, 'its API at')}. ${advice}`, isTemporary: true };
   }
   // A node's signature is unknown to its peers for a moment after its start.
