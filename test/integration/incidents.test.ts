@@ -18,6 +18,8 @@ import { differences } from '../harness/incident-table.ts';
 /** The subjects of each situation's problems. Its host, pool and certificate share a name. */
 const SITUATIONS = {
   'the application responds with 500': /^errors/,
+  'the application of an office behind one address responds with 500': /^office/,
+  'the cache hides that the application responds with 500': /^cached/,
   'the application hangs': /^hang/,
   'all backends are dead': /^dead/,
   'one of two backends is dead': /^half/,
@@ -70,10 +72,16 @@ function keepWriting(response: ServerResponse): void {
   response.on('close', () => clearInterval(timer));
 }
 
+/** The application serves this page once, and then fails. */
+let isStored = false;
+
 const application: RequestListener = ({ url = '', headers: { host = '' } }, response) => {
   if (url === '/ready') response.end();
   else if (url === '/events') keepWriting(response);
-  else if (url === '/poll' || host.startsWith('hang')) return;
+  else if (url === '/stored' && !isStored) {
+    isStored = true;
+    response.writeHead(200, { 'cache-control': 'max-age=1' }).end('page');
+  } else if (url === '/poll' || host.startsWith('hang')) return;
   else response.writeHead(url !== '/page' || host.startsWith('errors') ? 500 : 200).end();
 };
 
@@ -109,12 +117,13 @@ function documentOf({ app, dead, restarted, dns, receiver }: Addresses, uploaded
   const login = (pool: string) => ({ filters: [{ type: 'forward-auth', pool, path: '/check' }] });
   const oidc = { type: 'oidc', issuer: `http://${dead}`, clientId: 'a', clientSecret: 'client', sessionSecret: 'key' };
   const routes = [
-    ...['errors', 'hang', 'quiet', 'streams', 'polls'].map((name) => route(name)),
+    ...['errors', 'office', 'hang', 'quiet', 'streams', 'polls'].map((name) => route(name)),
     ...['dead', 'half', 'restarted', 'discovered', 'zero'].map((pool) => route(pool, { pool })),
     route('no-login', login('logins')),
     route('bad-login', login('app')),
     route('oidc', { filters: [oidc] }),
     route('limited', { filters: [{ type: 'rate-limit', requests: 1, perMs: 10_000 }] }),
+    route('cached', { filters: [{ type: 'cache' }] }),
     route('closed', { filters: [{ type: 'maintenance' }] }),
     { match: { host: 'blue.test', header: { 'X-Pool': 'green' } }, pool: 'green' },
     route('blue'),
@@ -197,6 +206,8 @@ function startClients(cluster: Cluster, ca: string): void {
     for (const name of [...VISITED_HOSTS, ...TLS_HOSTS.filter((other) => other !== 'scanned')])
       get(name, '/page', visitor);
     for (const name of ['quiet', 'streams']) get(name, '/%00', BOT);
+    get('office', `/wiki/${String.fromCodePoint(97 + (turn % 26))}`, '127.0.1.1');
+    if (turn % cluster.nodes.length === 0) get('cached', '/stored', visitor);
     get('limited', '/page', BOT);
     get('unknown', '/page', visitor);
     get('polls', turn % 8 === 0 ? '/poll' : '/page', visitor);

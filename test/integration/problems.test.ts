@@ -44,7 +44,7 @@ it('reports a host that fails on one node although its checks pass, until it rec
   const cluster = await freshCluster({ document: { listeners, pools: [{ name: 'shop', backends }] } });
   const [n1, n2] = [cluster.node('n1'), cluster.node('n2')];
   await whenHealthy(cluster);
-  const send = () => fetch(`http://127.0.0.1:${n1.webPort}/cart`).then((response) => response.arrayBuffer());
+  const send = () => fetch(`http://127.0.0.1:${n1.webPort}/`).then((response) => response.arrayBuffer());
   const timer = setInterval(() => void send().catch(() => undefined), 200);
   onTestFinished(() => clearInterval(timer));
 
@@ -55,7 +55,7 @@ it('reports a host that fails on one node although its checks pass, until it rec
   expect(problem!.summary).toMatch(/server-error.*seen on n1/);
   // Only the leader detects a failing site. The other nodes poll it independently, so they list it at different times.
   expect(await whenListed(n1, ['critical site-failing:127.0.0.1'])).toMatchObject([{ since: problem!.since }]);
-  expect((await typeNext(n2, problem!)).stdout).toContain('/cart');
+  expect((await typeNext(n2, problem!)).stdout).toContain('GET 127.0.0.1');
   expect(JSON.stringify((await n1.call('GET', '/ready?load=true')).body)).not.toContain('site-failing');
 
   const mute = (...mutedProblems: string[]) =>

@@ -273,6 +273,7 @@ export const FEATURE_LEVELS = [
     version: '0.9.0',
     commit: null,
     features: {
+      evidence: 'Nodes tell the leader which kinds of request fail, and a recorded problem has what it waits for.',
       coveredNames: 'A name that a wildcard of its certificate covers causes no warning about its challenge.',
     },
     shims: [],

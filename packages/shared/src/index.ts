@@ -25,6 +25,7 @@ export * from './logins/index.ts';
 export * from './member-condition.ts';
 export * from './merge.ts';
 export * from './net/index.ts';
+export * from './evidence.ts';
 export * from './outcomes.ts';
 export * from './pins/index.ts';
 export * from './problems.ts';

@@ -96,6 +96,8 @@ export interface Problem {
   readonly next: string;
   /** The id of the problem under which this one is grouped, such as the pool that is down for its sites and backends. */
   readonly causeId: string | null;
+  /** For a problem about traffic: the kinds of which one must be seen to work before it ends. See `evidence.ts`. */
+  readonly awaits?: readonly string[];
 }
 
 export const problemId = (code: ProblemCode, subject: string): string => `${code}:${subject}`;

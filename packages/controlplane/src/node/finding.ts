@@ -20,6 +20,7 @@ export interface Finding {
   readonly causeIds?: readonly string[];
   /** The nodes that have seen it, if those are not just the one that reports it. */
   readonly seenOn?: readonly string[];
+  readonly awaits?: readonly string[];
   /** Its lines in the field `warnings` of `GET /v1/status`. */
   readonly warnings?: readonly string[];
 }

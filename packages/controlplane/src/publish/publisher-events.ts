@@ -8,7 +8,6 @@ import type {
   LimitUsage,
   LoginReply,
   LoginRequest,
-  OpenClient,
   RouteCounts,
 } from '@flotilla/shared';
 import type { ListenerReport } from './thread-link.ts';
@@ -20,8 +19,6 @@ export interface PublisherEvents {
   /** A request, a stream or a retried attempt has failed. */
   readonly onFailure?: (line: AccessRecord) => void;
   readonly onFailedHandshake?: (handshake: FailedHandshake) => void;
-  /** The response of one thread to `collectOpen`. */
-  readonly onOpenClients?: (clients: readonly OpenClient[]) => void;
   readonly onArrival?: (arrival: Arrival) => void;
   /** Receives the busiest clients and paths of one proxy thread. `id` is that of the call to `collectBusiest`. */
   readonly onBusiest?: (id: number, report: BusiestReport) => void;

@@ -8,6 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import type { MessagePort } from 'node:worker_threads';
 import {
+  type AwaitedKinds,
   type BackendDelta,
   type ControlToProxy,
   type HealthOverlay,
@@ -267,9 +268,8 @@ export class Publisher {
     this.#post({ type: 'collect-routes' });
   }
 
-  /** Makes the threads report their open connections that work: see `onOpenClients`. */
-  collectOpen(): void {
-    this.#post({ type: 'collect-open' });
+  awaitKinds(routes: AwaitedKinds): void {
+    this.#post({ type: 'await-kinds', routes });
   }
 
   /** Makes the threads report their busiest clients and paths: see `onBusiest`. */
@@ -350,9 +350,6 @@ export class Publisher {
         break;
       case 'handshake-failed':
         for (const events of this.#subscribers) events.onFailedHandshake?.(message.handshake);
-        break;
-      case 'open-clients':
-        for (const events of this.#subscribers) events.onOpenClients?.(message.clients);
         break;
       case 'arrival':
         for (const events of this.#subscribers) events.onArrival?.(message.arrival);

@@ -49,8 +49,6 @@ export interface TlsIdentity {
   readonly alpn: string;
   readonly protocol: string;
   readonly cipher: string;
-  /** See `FailedHandshake.offer`. */
-  readonly offer?: number;
   /** The subject of the verified client certificate, or '' if there is none. */
   readonly clientSubject: string;
   /** SHA-256 of the DER-encoded client certificate in lower-case hex, or '' if there is none. */
@@ -104,8 +102,9 @@ export interface Accepted {
 /** A response or stream that works and is still open. */
 export interface Served {
   readonly route: RouteTable;
-  readonly client: string;
   readonly startedMs: number;
+  /** What it shows to work. */
+  kinds(): string[];
 }
 
 export interface OpenRequest {

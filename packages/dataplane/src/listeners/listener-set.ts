@@ -13,7 +13,6 @@ import {
 } from '@flotilla/shared';
 import { canBindNatively, canBindTransparently, rangeFilesError } from '@flotilla/shared/runtime';
 import { Blocks } from '../base/blocks.ts';
-import type { Served } from '../base/connection.ts';
 import type { Timer } from '../base/timers.ts';
 import type { ListenerTable, RoutingTable } from '../routing/table.ts';
 import {
@@ -192,10 +191,10 @@ export class ListenerSet {
       if (listener instanceof StreamListener) listener.connections.countStalled(afterMs, untilMs);
   }
 
-  forEachServed(visit: (listener: string, served: Served) => void): void {
-    for (const listener of this.#all())
-      if (listener instanceof StreamListener)
-        listener.connections.forEachServed((served) => visit(listener.name, served));
+  streamListener(name: string): StreamListener | undefined {
+    return this.#all().find(
+      (listener): listener is StreamListener => listener instanceof StreamListener && listener.name === name,
+    );
   }
 
   /** Destroys the remaining connections and returns their number. */

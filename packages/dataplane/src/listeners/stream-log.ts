@@ -1,7 +1,17 @@
 /** Counts and logs the outcome of a TCP stream, a UDP session, or a connection that a listener has refused. */
-import { type AccessRecord, type ListenerSpec, type OutcomeName, OUTCOMES } from '@flotilla/shared';
+import {
+  type AccessRecord,
+  ANY_REQUEST,
+  type ListenerSpec,
+  type OutcomeName,
+  OUTCOMES,
+  poolKind,
+} from '@flotilla/shared';
 import type { DataplaneContext } from '../base/context.ts';
+import type { EvidenceRecorder } from '../metrics/evidence-recorder.ts';
+import { countersOf } from '../metrics/route-counters.ts';
 import { engineOf } from '../request/engine.ts';
+import type { RouteTable } from '../routing/table.ts';
 import { outcomeOf } from '../upstream/ending.ts';
 
 export interface EndedStream {
@@ -19,11 +29,26 @@ export interface EndedStream {
   readonly bytesOut: number;
 }
 
-export function logStream(context: DataplaneContext, spec: ListenerSpec, stream: EndedStream): void {
+export function logStream(
+  context: DataplaneContext,
+  spec: ListenerSpec,
+  route: RouteTable | null,
+  stream: EndedStream,
+): void {
+  if (route !== null) countEvidence(context.stats.listener(spec.name).evidence, route, stream);
   const { sampleRatio } = spec.accessLog;
   const isLogged = sampleRatio >= 1 || (sampleRatio > 0 && context.random() < sampleRatio);
   if (isLogged) context.accessLog(lineOf(context, spec, stream));
   if (OUTCOMES[stream.outcome].isFailure) reportFailure(context, spec, stream, isLogged);
+}
+
+function countEvidence(evidence: EvidenceRecorder, route: RouteTable, stream: EndedStream): void {
+  const { outcome, client, pool, backend, bytesOut } = stream;
+  // Many servers end a connection that they have served with a reset.
+  const hasFailed = OUTCOMES[outcome].isFailure && !(outcome === 'stream-reset' && bytesOut > 0);
+  if (hasFailed) evidence.failed(route, { outcome, client, pool });
+  else if (backend !== '' && evidence.awaits(route))
+    evidence.worked(countersOf(route).id, [ANY_REQUEST, poolKind(pool)]);
 }
 
 /** Handles a connection or datagram that never became a stream. Only a failure is logged. */

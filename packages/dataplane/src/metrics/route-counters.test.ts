@@ -8,7 +8,7 @@ test('carries fractions and overflows of the duration sum into the next report',
   const stats = new StatsRecorder();
   const route = { spec: routeTo('app'), counters: null };
   const report = (durationMs: number) => {
-    stats.listener('web').route(route).request('app', 200, durationMs);
+    stats.listener('web').route(route).request(200, durationMs);
     return [...stats.takeRouteCounts(1)][0]!.counts[ROUTE_COUNT.durationSum]!;
   };
   expect([report(0.0625), report(0.0625), report(12)]).toEqual([0, 1, 120]);

@@ -13,7 +13,6 @@ import {
   routeId,
   type RouteSpec,
   routeSplit,
-  targetHash,
 } from '@flotilla/shared';
 import { bucketOf, FINAL_STATUS_MIN } from './duration-buckets.ts';
 
@@ -23,7 +22,6 @@ const NOT_MODIFIED = 304;
 const CLIENT_ERROR_STATUS_MIN = 400;
 const ERROR_STATUS_MIN = 500;
 const SUM_UNITS_PER_MS = 10;
-export const SERVED_TARGETS_COUNT = 8;
 const COUNT_MAX = 2 ** 32 - 1;
 
 export interface CountedRoute {
@@ -39,10 +37,7 @@ export function countersOf(route: CountedRoute): RouteCounters {
 export class RouteCounters {
   /** True while the counters are in their listener's list for the next report. */
   isListed = false;
-  /** See `RouteCounts`. */
-  servedCount = 0;
-  servedTargets: number[] = [];
-  acceptedOffers: number[] = [];
+  readonly hasPool: boolean;
   readonly #counts = new Array<number>(ROUTE_COUNTS_LENGTH).fill(0);
   readonly #spec: RouteSpec;
   /** The last pool of the route's split, or null. */
@@ -52,6 +47,7 @@ export class RouteCounters {
 
   constructor(spec: RouteSpec) {
     this.#spec = spec;
+    this.hasPool = routeSplit(spec).length > 0;
     this.#shiftedPool = routeSplit(spec).slice(1).at(-1)?.pool ?? null;
   }
 
@@ -65,9 +61,8 @@ export class RouteCounters {
   }
 
   /** Records a finished request or stream. `status` is 0 for TCP, TLS and UDP. */
-  request(pool: string, status: number, durationMs: number): void {
+  request(status: number, durationMs: number): void {
     this.#count(REQUESTS);
-    if (pool === this.#shiftedPool) this.#count(ROUTE_COUNT.shifted);
     if (status >= CLIENT_ERROR_STATUS_MIN) this.#count(status >= ERROR_STATUS_MIN ? ERRORS : ROUTE_COUNT.clientErrors);
     else if (status >= REDIRECT_STATUS_MIN && status !== NOT_MODIFIED) this.#count(ROUTE_COUNT.redirects);
     if (status >= FINAL_STATUS_MIN) {
@@ -76,13 +71,16 @@ export class RouteCounters {
     }
   }
 
-  /** Records one of the first `SERVED_TARGETS_COUNT` successes since the previous report. */
-  sampleServed(
-    head: { readonly method: string; readonly target: string },
-    tls: { readonly offer?: number } | null,
-  ): void {
-    this.servedTargets.push(targetHash(head.method, head.target));
-    if (tls?.offer !== undefined && !this.acceptedOffers.includes(tls.offer)) this.acceptedOffers.push(tls.offer);
+  /** See `ROUTE_COUNT.tested`. */
+  tested(pool: string): void {
+    this.#count(ROUTE_COUNT.tested);
+    if (pool === this.#shiftedPool) this.#count(ROUTE_COUNT.shifted);
+  }
+
+  /** Records a stream that has reached a backend. */
+  stream(pool: string): void {
+    this.request(0, 0);
+    this.tested(pool);
   }
 
   /** Records one of the events that `ROUTE_COUNT` describes. */
@@ -116,9 +114,6 @@ export class RouteCounters {
     const sum = Math.min(Math.floor(this.#sumMs * SUM_UNITS_PER_MS), COUNT_MAX);
     target[offset + ROUTE_COUNT.durationSum] = sum;
     this.#counts.fill(0);
-    this.servedCount = 0;
-    this.servedTargets = [];
-    this.acceptedOffers = [];
     this.#sumMs = Math.max(0, this.#sumMs - sum / SUM_UNITS_PER_MS);
     this.isListed = false;
   }
@@ -132,18 +127,12 @@ export class RouteCounters {
 export function takeCounts(
   listener: string,
   routes: readonly RouteCounters[],
-): Omit<RouteCounts, 'listeners' | 'revision'> {
+): Pick<RouteCounts, 'keys' | 'counts' | 'names'> {
   const counts = new Uint32Array(routes.length * ROUTE_COUNTS_LENGTH);
-  const served = routes.map(({ servedCount }) => servedCount);
-  const servedTargets = routes.map((route) => route.servedTargets);
-  const acceptedOffers = routes.map((route) => route.acceptedOffers);
   for (const [position, route] of routes.entries()) route.moveTo(counts, position * ROUTE_COUNTS_LENGTH);
   return {
     keys: routes.map(({ id }) => `${listener}/${id}`),
     counts,
-    served,
-    servedTargets,
-    acceptedOffers,
     names: routes.map(({ name }) => name),
   };
 }

@@ -8,6 +8,7 @@ import { joinStats, type ListenerCounts, type ProxyStats, type RouteCounts } fro
 import { STATS_PART_BACKENDS_COUNT, STATS_PART_ROUTES_COUNT } from '../limits.ts';
 import { BackendStats, CODE_CLASSES, DURATION_SUM, FIRST_BUCKET, newCounts } from './backend-stats.ts';
 import { bucketOf, FINAL_STATUS_MIN } from './duration-buckets.ts';
+import { EvidenceRecorder } from './evidence-recorder.ts';
 import { type CountedRoute, countersOf, type RouteCounters, takeCounts } from './route-counters.ts';
 
 /** The errors of connections that a wrong certificate, protocol or limit causes. Denying a client is not one of them. */
@@ -60,6 +61,7 @@ export class ListenerStats {
   readonly filters = new Map<string, Map<string, number>>();
   /** The routes with traffic since the previous report. */
   readonly activeRoutes: RouteCounters[] = [];
+  readonly evidence = new EvidenceRecorder();
   /** The totals of pruned backends. */
   readonly pruned = { requests: 0, failures: 0 };
   /** The counts of the backends that the previous `prune` did not find. */
@@ -172,10 +174,16 @@ export class StatsRecorder {
     for (const [name, listener] of this.#listeners) {
       const routes = listener.activeRoutes.splice(0);
       let counts = listener.takeCounts();
-      for (let start = 0; start < routes.length || counts !== null; start += STATS_PART_ROUTES_COUNT) {
+      let evidence = listener.evidence.take(name);
+      for (
+        let start = 0;
+        start < routes.length || counts !== null || evidence.length > 0;
+        start += STATS_PART_ROUTES_COUNT
+      ) {
         const part = takeCounts(name, routes.slice(start, start + STATS_PART_ROUTES_COUNT));
-        yield { ...part, listeners: counts === null ? {} : { [name]: counts }, revision };
+        yield { ...part, evidence, listeners: counts === null ? {} : { [name]: counts }, revision };
         counts = null;
+        evidence = [];
       }
     }
   }

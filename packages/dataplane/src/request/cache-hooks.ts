@@ -7,6 +7,8 @@ import type { BodyFraming } from '../upstream/user.ts';
 export interface CacheHooks {
   /** Null if no cache filter applies. */
   readonly event: CacheEvent | null;
+  /** True if the client got a stored response because the fetch for this request has failed. */
+  readonly hidesFailure: boolean;
   /** While this is true, the client must not slow the backend down, because other requests may be waiting. */
   readonly isStoring: boolean;
   /** Returns the fields for the backend, without ignored cookies. A stale entry replaces the client's conditions, which are evaluated afterwards. */

@@ -8,7 +8,9 @@ import type { ResponseHead } from '../message/head.ts';
 import { FIELD } from '../message/known-fields.ts';
 import { withoutFields } from '../message/select-fields.ts';
 import type { RouteTable } from '../routing/table.ts';
+import { outcomeOf, outcomeOfStatus } from '../upstream/ending.ts';
 import { CacheFill, type Lookup, sourceOf, validatorsOf } from './cache-fill.ts';
+import { countFetch } from './evidence.ts';
 import { backendHead } from './forward.ts';
 import { sendSubrequest } from './subrequest.ts';
 
@@ -40,6 +42,8 @@ export function refresh(lookup: Lookup, hash: number, stale: Entry): void {
   const headers = fetchFields(withoutFields(fields, CONDITION_NAMES), config, fill.validated).map(
     ({ name, value }) => [name, value] as const,
   );
+  const count = countFetch(exchange, exchange.route as RouteTable, pool.spec.name);
+  let status = 0;
   const stop = new AbortController();
   const request = {
     method: 'GET',
@@ -52,6 +56,8 @@ export function refresh(lookup: Lookup, hash: number, stale: Entry): void {
   };
   sendSubrequest(exchange.engine.context, pool, request, {
     head(head: ResponseHead, framing, backend) {
+      ({ status } = head);
+      count(outcomeOfStatus(status));
       if (head.status === 304 && fill.validated !== null) return void fill.confirm(head, fill.validated);
       fill.head(head, framing, sourceOf(pool, backend));
       if (!fill.isStoring && head.contentLength !== 0) queueMicrotask(() => stop.abort());
@@ -59,6 +65,9 @@ export function refresh(lookup: Lookup, hash: number, stale: Entry): void {
     content: (buffer, start, end) => fill.content(buffer, start, end),
     end: (hasTrailers) => fill.end(hasTrailers),
   })
-    .catch(() => fill.isLeader && fill.refuse('failed', MARK.failing))
+    .catch(({ cause }: Error) => {
+      if (status === 0) count(outcomeOf({ phase: 'head', reason: String(cause), status: 502 }));
+      if (fill.isLeader) fill.refuse('failed', MARK.failing);
+    })
     .finally(() => fill.close());
 }

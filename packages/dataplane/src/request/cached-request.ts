@@ -67,6 +67,10 @@ export class CachedRequest implements CacheHooks {
     return this.#event ?? this.#fill?.event ?? null;
   }
 
+  get hidesFailure(): boolean {
+    return this.#event === 'stale-if-error' && this.#fill !== null;
+  }
+
   get isStoring(): boolean {
     return this.#fill?.isStoring === true;
   }

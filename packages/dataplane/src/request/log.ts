@@ -7,6 +7,7 @@ import { outcomeOf, outcomeOfStatus } from '../upstream/ending.ts';
 import { countBusiest, countMalformed } from './busiest-counts.ts';
 import type { ClientSide } from './client.ts';
 import { combinedLine } from './combined-line.ts';
+import { countEvidence } from './evidence.ts';
 import type { Exchange } from './exchange.ts';
 import { attemptOutcome, forgetAttempt, isPlain, requestOutcome } from './outcomes.ts';
 import { identify, responseRequestId } from './request-id.ts';
@@ -59,7 +60,11 @@ export function log(exchange: Exchange, bytesOut: number): void {
     stats.backend(attemptBackend.pool, attemptBackend.id).attempt(attemptOutcome(exchange));
   const isFailure = outcome !== 'success' && OUTCOMES[outcome].isFailure;
   if (isFailure) counts.failed(outcome);
-  if (route !== null) countRequest(exchange, stats.route(route), outcome, durationMs);
+  if (route !== null) {
+    const counters = stats.route(route);
+    countRequest(exchange, counters, outcome, durationMs);
+    countEvidence(exchange, route, counters, outcome);
+  }
   if (exchange.cache !== null) countCacheEvent(exchange, exchange.cache.event);
   countBusiest(exchange, outcome, isFailure, durationMs);
   stats.bytesIn += exchange.bytesIn;
@@ -71,15 +76,11 @@ export function log(exchange: Exchange, bytesOut: number): void {
   if (context.arrivals !== undefined) noteArrival(exchange);
 }
 
-function countCacheEvent({ client: { stats }, route, pool }: Exchange, event: CacheEvent | null): void {
+function countCacheEvent({ client: { stats } }: Exchange, event: CacheEvent | null): void {
   if (event === null) return;
   let events = stats.filters.get('cache');
   if (events === undefined) stats.filters.set('cache', (events = new Map()));
   events.set(event, (events.get(event) ?? 0) + 1);
-  if (event !== 'stale-if-error' || route === null) return;
-  // The client has noticed nothing, but a guard must not take the change that has caused this for a healthy one.
-  stats.route(route).note('failed');
-  stats.route(route).blame(pool?.spec.name ?? '');
 }
 
 function noteArrival({ client, engine }: Exchange): void {

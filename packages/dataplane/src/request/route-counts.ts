@@ -1,7 +1,6 @@
 /** Decides what a request adds to the counts of its route, by which guards judge a change. */
 import { type OutcomeName, OUTCOMES, STALLED_AFTER_MS } from '@flotilla/shared';
-import type { Served } from '../base/connection.ts';
-import { type RouteCounters, SERVED_TARGETS_COUNT } from '../metrics/route-counters.ts';
+import type { RouteCounters } from '../metrics/route-counters.ts';
 import type { Exchange } from './exchange.ts';
 
 export function countRequest(
@@ -12,10 +11,8 @@ export function countRequest(
 ): void {
   const pool = exchange.pool?.spec.name ?? '';
   endWait(exchange);
-  counters.request(pool, exchange.status, durationMs);
+  counters.request(exchange.status, durationMs);
   if (exchange.filters?.hasReplied === true) counters.note('filtered');
-  else if ((outcome === 'success' || outcome === 'redirect') && counters.servedCount++ < SERVED_TARGETS_COUNT)
-    counters.sampleServed(exchange.head, exchange.client.tls);
   if (exchange.reason !== '' && isBroken(exchange)) counters.note('broken');
   if (outcome === 'success') return;
   if (outcome === 'grpc-client-error') counters.note('rejected');
@@ -46,12 +43,6 @@ export function countIfStalled(exchange: Exchange, afterMs: number, untilMs: num
   const { client, route, startedMs, hasWaited } = exchange;
   if (hasWaited || route === null || startedMs <= afterMs || startedMs > untilMs || !isResponseDue(exchange)) return;
   client.stats.route(route).note('stalled');
-}
-
-/** Returns null unless the response of a backend has begun without an error. */
-export function openResponse({ route, backend, status, reason, clientIp, client, startedMs }: Exchange): Served | null {
-  if (route === null || backend === null || status === 0 || status >= 400 || reason !== '') return null;
-  return { route, client: clientIp || client.remoteAddress, startedMs };
 }
 
 /**

@@ -267,7 +267,9 @@ class PendingSubrequest implements UpstreamUser, QueuedRequest {
   }
 
   #fail({ reason }: HttpError): void {
-    this.#reject(new Error(`the request to pool ${this.#selector.pool?.spec.name} failed: ${reason}`));
+    this.#reject(
+      new Error(`the request to pool ${this.#selector.pool?.spec.name} failed: ${reason}`, { cause: reason }),
+    );
   }
 
   #reject(error: unknown): void {

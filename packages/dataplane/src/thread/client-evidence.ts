@@ -1,22 +1,22 @@
 /** Tells the control thread about clients that the counts of requests do not show. */
-import type { FailedHandshake, OpenClient, ProxyToControl } from '@flotilla/shared';
+import { type AwaitedKinds, certificateKind, type FailedHandshake, type ProxyToControl } from '@flotilla/shared';
 import { Arrivals } from '../base/arrivals.ts';
 import { PerSecond } from '../base/per-second.ts';
 import type { Timers } from '../base/timers.ts';
 import { FAILURES_REPORTED_PER_SECOND_COUNT } from '../limits.ts';
 import type { ListenerSet } from '../listeners/listener-set.ts';
+import type { EvidenceRecorder } from '../metrics/evidence-recorder.ts';
 import { countersOf } from '../metrics/route-counters.ts';
-import type { RouteTable } from '../routing/table.ts';
+import type { StatsRecorder } from '../metrics/stats-recorder.ts';
 
 /** Longer than the interval at which the control thread asks. */
 const NEW_MS = 8_000;
-/** Two clients are enough to tell whether there is another one than a client that fails. */
-const CLIENTS_PER_ROUTE_COUNT = 2;
 
 export class ClientEvidence {
   readonly #timers: Timers;
   readonly #send: (message: ProxyToControl) => void;
   readonly #handshakes: PerSecond;
+  readonly #awaiting: EvidenceRecorder[] = [];
 
   constructor(timers: Timers, send: (message: ProxyToControl) => void) {
     this.#timers = timers;
@@ -33,16 +33,27 @@ export class ClientEvidence {
     return new Arrivals(ips, this.#timers, (arrival) => this.#send({ type: 'arrival', arrival }));
   }
 
-  /** Visits every connection. */
-  reportOpen(listeners: ListenerSet, nowMs: number): void {
-    const byRoute = new Map<RouteTable, OpenClient[]>();
-    listeners.forEachServed((listener, { route, client, startedMs }) => {
-      const known = byRoute.getOrInsertComputed(route, () => []);
-      const isNew = nowMs - startedMs < NEW_MS;
-      const isFirstNew = isNew && !known.some((other) => other.isNew);
-      const isOther = known.length < CLIENTS_PER_ROUTE_COUNT && !known.some((other) => other.client === client);
-      if (isFirstNew || isOther) known.push({ key: `${listener}/${countersOf(route).id}`, client, isNew });
-    });
-    if (byRoute.size > 0) this.#send({ type: 'open-clients', clients: [...byRoute.values()].flat() });
+  /**
+   * Replaces what problems wait for, and looks for it among the things that end no request: certificates, and streams that
+   * have just begun and stay open.
+   */
+  awaitKinds(routes: AwaitedKinds, stats: StatsRecorder, listeners: ListenerSet): void {
+    for (const recorder of this.#awaiting.splice(0)) recorder.awaited = new Map();
+    for (const [name, group] of Map.groupBy(routes, ({ listener }) => listener)) {
+      const { evidence } = stats.listener(name);
+      this.#awaiting.push(evidence);
+      evidence.awaited = new Map(group.map(({ routeId, kinds }) => [routeId, kinds]));
+      const listener = listeners.streamListener(name);
+      if (listener === undefined) continue;
+      const prefix = certificateKind(name, '');
+      const isValid = (kind: string) =>
+        kind.startsWith(prefix) && listener.hasValidCertificate(kind.slice(prefix.length));
+      for (const { routeId, kinds } of group) evidence.worked(routeId, kinds.filter(isValid));
+      const sinceMs = performance.now() - NEW_MS;
+      listener.connections.forEachServed((served) => {
+        if (served.startedMs > sinceMs && evidence.awaits(served.route))
+          evidence.worked(countersOf(served.route).id, served.kinds());
+      });
+    }
   }
 }

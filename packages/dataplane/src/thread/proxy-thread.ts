@@ -337,8 +337,8 @@ class ProxyThread {
       case 'collect-routes':
         this.#stalls.run(this.#listeners, performance.now());
         return runInSteps(this.#reporter.reportRoutes());
-      case 'collect-open':
-        return this.#evidence.reportOpen(this.#listeners, performance.now());
+      case 'await-kinds':
+        return this.#evidence.awaitKinds(message.routes, this.#engine.context.stats, this.#listeners);
       case 'watch-arrivals':
         this.#engine.context.arrivals = this.#evidence.arrivalsAt(message.ips);
         return;

@@ -59,7 +59,7 @@ const TrafficReportSchema = object({
   details: optional(
     map(
       array(integer()),
-      'By `listener/route ID`: redirects, errors of the target of a shift, other gRPC, TCP and UDP failures, gRPC client errors, and long waits.',
+      'By `listener/route ID`: redirects, errors of the target of a shift, other gRPC, TCP and UDP failures, gRPC client errors, long waits, and requests that needed no backend.',
     ),
   ),
   listeners: map(array(integer()), 'By name: connections, failed connections, and requests without a route.'),

@@ -1,4 +1,5 @@
 /** The traffic counters that proxy threads report to the control thread. */
+import type { Evidence } from '../evidence.ts';
 import type { OutcomeName } from '../outcomes.ts';
 import type { ReleaseCounter } from './releases.ts';
 
@@ -107,7 +108,7 @@ export const ROUTE_COUNT = {
    * and TCP connections that `closeWhenDown` closed for planned work.
    */
   broken: 5,
-  /** Requests and streams that went to the last pool of a split, which is the target of a shift. */
+  /** Those of `tested` that went to the last pool of a split, which is the target of a shift. */
   shifted: 6,
   /** Open requests that have now waited {@link STALLED_AFTER_MS} for a response. Counted only for `collect-routes`. */
   stalled: 7,
@@ -117,7 +118,7 @@ export const ROUTE_COUNT = {
   redirects: 9,
   /** Failed requests and streams for the target of a shift. Stalls are left out, because they may be long polls. */
   shiftedErrors: 10,
-  /** Failures that only guards count: server errors of gRPC, reset TCP connections, and lost UDP datagrams. */
+  /** Failures that only guards count: those that the cache has hidden, server errors of gRPC, reset TCP connections, and lost UDP datagrams. */
   failed: 11,
   /** gRPC calls with a status that blames the client. */
   rejected: 12,
@@ -125,8 +126,13 @@ export const ROUTE_COUNT = {
   late: 13,
   /** All requests and streams whose outcome is a failure. The counts above divide them for guards. */
   failures: 14,
+  /**
+   * Requests and streams that have failed or reached a backend, and the fetches of the cache. What the cache or a filter has
+   * answered says nothing about a backend, so it counts only on a route without a pool.
+   */
+  tested: 15,
   /** A histogram like those in `ProxyStats.latencies`. */
-  firstBucket: 15,
+  firstBucket: 16,
 } as const;
 export const ROUTE_COUNTS_LENGTH = ROUTE_COUNT.firstBucket + DURATION_BUCKETS_SECONDS.length + 1;
 
@@ -139,12 +145,8 @@ export interface RouteCounts {
   readonly keys: readonly string[];
   /** {@link ROUTE_COUNTS_LENGTH} numbers for each key. */
   readonly counts: Uint32Array;
-  /** For each key, the HTTP requests that a backend or the route itself has answered with a status below 400. */
-  readonly served?: readonly number[];
-  /** For each key, the `targetHash` of the first few of those. */
-  readonly servedTargets?: readonly (readonly number[])[];
-  /** For each key, the distinct `FailedHandshake.offer` of the TLS connections of those first few. */
-  readonly acceptedOffers?: readonly (readonly number[])[];
+  /** By `listener/route ID`. Only routes with failures or awaited successes have any. */
+  readonly evidence?: readonly (readonly [key: string, evidence: Evidence])[];
   /** The name of the route of each key, or ''. */
   readonly names: readonly string[];
   readonly listeners: Readonly<Record<string, ListenerCounts>>;

@@ -8,7 +8,7 @@ import type { ThreadPorts } from './ports.ts';
 import type { MessagePort } from 'node:worker_threads';
 import type { AccessRecord, BusiestReport } from '../api/index.ts';
 import type { LoginReply, LoginRequest } from '../logins/index.ts';
-import type { Arrival, FailedHandshake, OpenClient } from './client-evidence.ts';
+import type { Arrival, AwaitedKinds, FailedHandshake } from './client-evidence.ts';
 import type { HealthOverlay } from './health-overlay.ts';
 import type { LimitUsage } from './limit-usage.ts';
 import type { MemoryReports } from './memory-pressure.ts';
@@ -186,8 +186,8 @@ export type ControlToProxy =
   | { readonly type: 'collect-busiest'; readonly id: number; readonly host: string | null; readonly limit: number }
   /** Requests only `route-counts`, which is much cheaper than `collect`. */
   | { readonly type: 'collect-routes' }
-  /** Requests `open-clients`. There is no response if there are none. */
-  | { readonly type: 'collect-open' }
+  /** Replaces the kinds whose successes the thread reports in `RouteCounts.evidence`. */
+  | { readonly type: 'await-kinds'; readonly routes: AwaitedKinds }
   /** Replaces the local addresses for which the thread sends `arrival`. */
   | { readonly type: 'watch-arrivals'; readonly ips: readonly string[] }
   | { readonly type: 'collect'; readonly id: number };
@@ -253,7 +253,6 @@ export type ProxyToControl =
     }
   /** Sent in response to `collect-routes` and `collect` (before `stats`), and after each new snapshot. */
   | { readonly type: 'route-counts'; readonly routes: RouteCounts }
-  | { readonly type: 'open-clients'; readonly clients: readonly OpenClient[] }
   | { readonly type: 'handshake-failed'; readonly handshake: FailedHandshake }
   | { readonly type: 'arrival'; readonly arrival: Arrival }
   | { readonly type: 'outlier'; readonly pool: string; readonly backend: string; readonly consecutiveErrors: number }

@@ -5,7 +5,7 @@
  * @dependsOn configuration, problems
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { LEVEL_OF } from '@flotilla/shared';
+import { LEVEL_OF, type Problem } from '@flotilla/shared';
 import type { ApiContext } from '../../api/context.ts';
 import type { Feature } from '../../node/feature.ts';
 import { type Finding, findingOf } from '../../node/finding.ts';
@@ -144,8 +144,10 @@ function recordingTask(member: Member): (leaderSinceMs: number) => Promise<void>
     const { items, isComplete, omittedCount } = member.service('problems').list();
     // A problem that did not fit into the list has not ended. The worst come first, so planned work is omitted first.
     const isTruncated = omittedCount > 0 && items.at(-1)?.severity !== 'planned';
+    const forLog = ({ awaits, ...problem }: Problem): Problem =>
+      awaits !== undefined && clusterLevel(host.state) >= LEVEL_OF.evidence ? { ...problem, awaits } : problem;
     const update = term.planner.plan({
-      items: items.filter(({ code }) => code !== 'no-quorum'),
+      items: items.filter(({ code }) => code !== 'no-quorum').map(forLog),
       isComplete: isComplete && !isTruncated,
       recorded: host.state.problems,
       isDown: (node) => host.state.members.get(node)?.alive === false,

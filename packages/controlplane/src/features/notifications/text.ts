@@ -12,7 +12,7 @@ export function plainLine(text: string, maxChars = FIELD_MAX_CHARS): string {
 }
 
 export function plainProblem(problem: Problem): Problem {
-  const { id, code, severity, subject, since, summary, effect, next, causeId } = problem;
+  const { id, code, severity, subject, since, summary, effect, next, causeId, awaits } = problem;
   return {
     id: plainLine(id),
     code,
@@ -23,5 +23,6 @@ export function plainProblem(problem: Problem): Problem {
     effect: plainLine(effect),
     next: plainLine(next),
     causeId: causeId === null ? null : plainLine(causeId),
+    ...(awaits && { awaits: awaits.map((kind) => plainLine(kind)) }),
   };
 }

@@ -37,7 +37,7 @@ export class Onsets {
     const previous = this.#firstMs;
     this.#firstMs = new Map();
     return findings.map((finding) => {
-      const { code, subject, sinceLogMs, graceMs = 0, causeIds = [], seenOn } = finding;
+      const { code, subject, sinceLogMs, graceMs = 0, causeIds = [], seenOn, awaits } = finding;
       const id = problemId(code, subject);
       const firstMs = this.#firstMs.getOrInsert(id, previous.get(id) ?? nowMs);
       const sinceMs = finding.sinceMs ?? (sinceLogMs === undefined ? firstMs : sinceLogMs + logOffsetMs);
@@ -54,6 +54,7 @@ export class Onsets {
         causeId: null,
         causeIds,
         ...(seenOn && { seenOn }),
+        ...(awaits && { awaits }),
       };
     });
   }

@@ -33,12 +33,8 @@ export const problems: Feature = (node) => {
   let attached: ProblemMonitor | undefined;
   const monitor = (): ProblemMonitor | undefined => (node.gate.member === null ? undefined : attached);
   node.publisher.subscribe({
-    onFailure(line) {
-      monitor()?.exchange.traffic.addFailure(line);
-      monitor()?.refusals.add(line, Date.now());
-    },
+    onFailure: (line) => monitor()?.refusals.add(line, Date.now()),
     onFailedHandshake: (handshake) => monitor()?.exchange.traffic.addHandshake(handshake),
-    onOpenClients: (clients) => monitor()?.exchange.traffic.addOpen(clients),
     onRouteCounts: (counts) => monitor()?.exchange.traffic.addCounts(counts),
   });
   return {

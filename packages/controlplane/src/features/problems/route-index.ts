@@ -1,22 +1,14 @@
-/** Finds the site of a route or of a failed request, and the pools that clients use. It is built only if something fails. */
-import {
-  type AccessRecord,
-  type FilterConfig,
-  type ListenerSpec,
-  routeId,
-  type RouteSpec,
-  routeSplit,
-} from '@flotilla/shared';
+/** Finds the site of a route or of a server name, and the pools that clients use. It is built only if something fails. */
+import { type FilterConfig, type ListenerSpec, routeId, type RouteSpec, routeSplit } from '@flotilla/shared';
 import { poolsOf } from '../../metrics/pool-family.ts';
 
 /** A route, with the site whose account gets its traffic. */
 export interface SiteRoute {
   /** The host of the route, or the name of its listener if it is for all hosts. */
   readonly site: string;
-  /** `listener/route ID`. */
-  readonly key: string;
+  readonly listener: string;
+  readonly routeId: string;
   readonly host: string | null;
-  readonly route: RouteSpec;
   readonly pools: readonly string[];
   readonly isStream: boolean;
   /** True for a route of plain HTTP without a pool. Its redirects to HTTPS work even if the site does not. */
@@ -62,22 +54,8 @@ export class RouteIndex {
   }
 
   ofServerName(listener: string, serverName: string): SiteRoute | undefined {
-    return this.#candidates(listener, serverName)[0];
-  }
-
-  /** A line does not name its route, but its host, pool and path nearly always determine the site. */
-  ofFailure({ listener, host, serverName, pool = '', target, method }: AccessRecord): SiteRoute | undefined {
-    // A connection that was refused before its first request belongs to no site.
-    if (method === undefined && pool === '' && this.#indexOf(listener)?.isStream !== true) return undefined;
-    const candidates = this.#candidates(listener, host ?? serverName ?? '');
-    const fits = ({ route, pools }: SiteRoute): boolean =>
-      pool === '' ? target !== undefined && matchesPath(route, target) : pools.includes(pool);
-    return candidates.find(fits) ?? candidates[0];
-  }
-
-  #candidates(listener: string, host: string): SiteRoute[] {
     const index = this.#indexOf(listener);
-    return hostPatterns(host).flatMap((pattern) => index?.byHost.get(pattern) ?? []);
+    return hostPatterns(serverName).flatMap((pattern) => index?.byHost.get(pattern) ?? [])[0];
   }
 
   #indexOf(listener: string): ListenerIndex | undefined {
@@ -105,9 +83,9 @@ function indexListener({ name, protocol, routes, filters }: ListenerSpec): Liste
   const entries = routes.map(
     (route): SiteRoute => ({
       site: hostOf(route) ?? name,
-      key: `${name}/${routeId(route)}`,
+      listener: name,
+      routeId: routeId(route),
       host: hostOf(route),
-      route,
       pools: routeSplit(route).map(({ pool }) => pool),
       isStream: isStream || route.passthrough === true,
       isPlainAndLocal: protocol === 'http' && routeSplit(route).length === 0,
@@ -117,20 +95,16 @@ function indexListener({ name, protocol, routes, filters }: ListenerSpec): Liste
   return {
     isStream,
     // Of several routes with the same conditions, the first gets the requests.
-    byKey: new Map(entries.toReversed().map((entry) => [entry.key, entry])),
+    byKey: new Map(entries.toReversed().map((entry) => [`${name}/${entry.routeId}`, entry])),
     byHost: Map.groupBy(entries, ({ host }) => host),
   };
 }
 
-/** Returns the host patterns with which a route would match this Host header, the most specific first. */
-function hostPatterns(header: string): (string | null)[] {
-  const host = header.toLowerCase().replace(/\.?(:\d*)?$/, '');
+/** Returns the host patterns with which a route would match this server name, the most specific first. */
+function hostPatterns(serverName: string): (string | null)[] {
+  const host = serverName.toLowerCase().replace(/\.$/, '');
   const labels = host.split('.');
   return [host, ...labels.slice(1).map((_, at) => `*.${labels.slice(at + 1).join('.')}`), null];
-}
-
-function matchesPath({ match: { path, pathPrefix } }: RouteSpec, target: string): boolean {
-  return path === null ? target.startsWith(pathPrefix ?? '') : target.split('?', 1)[0] === path;
 }
 
 function isInMaintenance(filters: readonly FilterConfig[] = []): boolean {

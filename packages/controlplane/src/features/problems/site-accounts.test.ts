@@ -1,11 +1,14 @@
 /** Tests which site a failure is attributed to, and how the tallies of several nodes add up. */
 import {
-  type AccessRecord,
+  ANY_REQUEST,
+  certificateKind,
   type FailedHandshake,
   ROUTE_COUNT,
   ROUTE_COUNTS_LENGTH,
   routeId,
-  targetHash,
+  poolKind,
+  type Evidence,
+  type FailureReason,
 } from '@flotilla/shared';
 import { expect, it } from 'vitest';
 import { compileRouting } from '../../state-machine/index.ts';
@@ -25,7 +28,7 @@ const routes = [
   { match: { host: '*.blog.test' }, pool: 'a' },
   { pool: 'b' },
 ];
-const [REDIRECT, SHOP, OTHERS] = [0, 1, 3];
+const [REDIRECT, SHOP, BLOG, OTHERS, DB] = [0, 1, 2, 3, -1];
 const document = {
   listeners: [
     { name: 'web', port: 80, protocol: 'http', routes },
@@ -56,65 +59,46 @@ class Cluster {
     return mergeProblems({ common: [], byNode: new Map([['n3', items]]), memberCount: 3, hasQuorum: true });
   }
 
-  elect(): void {
+  /** As after a restart of all nodes, only the recorded problems are left. */
+  restart(): void {
     const recorded = this.play(0);
     this.accounts = new SiteAccounts(() => this.index);
-    this.accounts.resume(recorded, this.n2.watched, this.#nowMs);
+    this.accounts.resume(recorded, this.#nowMs);
+    for (const node of [this.n1, this.n2]) node.watched = new Map();
   }
 }
 
-function serve(node: NodeTraffic, route: number, count: number, target = '/'): void {
+function report(node: NodeTraffic, route: number, count: number, evidence: Partial<Evidence> = {}): void {
   const counts = new Uint32Array(ROUTE_COUNTS_LENGTH);
-  counts[ROUTE_COUNT.requests] = count;
+  counts[ROUTE_COUNT.requests] = counts[ROUTE_COUNT.tested] = count;
   counts[ROUTE_COUNT.redirects] = route === REDIRECT ? count : 0;
-  const keys = [`web/${routeId(listeners[0]!.routes[route]!)}`];
-  node.addCounts({
-    keys,
-    counts,
-    served: [count],
-    servedTargets: [count > 0 ? [targetHash('GET', target)] : []],
-    names: [''],
-    listeners: {},
-    revision: 1,
-  });
+  const key = route === DB ? `db/${routeId(listeners[1]!.routes[0]!)}` : `web/${routeId(listeners[0]!.routes[route]!)}`;
+  const rows: [string, Evidence][] = [[key, { failures: [], worked: [], ...evidence }]];
+  node.addCounts({ keys: [key], counts, evidence: rows, names: [''], listeners: {}, revision: 1 });
 }
 
-const request = (host: string, pool: string, outcome = 'server-error') => ({
-  ...LINE,
-  method: 'GET',
-  target: '/',
-  host,
-  pool,
-  outcome,
-});
-const stream = { ...LINE, listener: 'db', serverName: '', pool: 'a' };
-const SHOP_FAILS = ['site-failing:shop.test flotilla failures --host shop.test'];
+const serve = (node: NodeTraffic, route: number, ...kinds: string[]): void =>
+  report(node, route, kinds.length, { worked: [ANY_REQUEST, ...kinds] });
 
-it.each<[string, AccessRecord, number, string[]]>([
-  ['a host beside a healthy one', request('Shop.test:80', 'a'), 900, SHOP_FAILS],
-  ['a wildcard', request('me.blog.test', 'a'), 0, ['site-failing:*.blog.test flotilla failures --pool a']],
-  ['a route without a host', request('other.test', 'b'), 0, ['site-failing:web flotilla failures --pool b']],
-  ['one client of a busy route', request('other.test', 'b'), 900, []],
-  ['a filter before the pool', request('shop.test', '', 'auth-unavailable'), 0, SHOP_FAILS],
-  ['unknown hosts', request('other.test', '', 'no-route'), 0, []],
-  ['a maintenance page', request('shop.test', '', 'maintenance'), 0, []],
-  ['a route that responds with 503 on purpose', request('shop.test', '', 'configured-error'), 0, []],
-  ['a client that exceeds its own limit', { ...stream, outcome: 'max-connections-per-client' }, 0, []],
-  ['retried attempts', { ...request('shop.test', 'a'), retried: true }, 0, []],
-  [
-    'TCP connections',
-    { ...stream, outcome: 'upstream-connect-failure' },
-    0,
-    ['site-failing:db flotilla failures --pool a'],
-  ],
-  ['resets of connections that were served', { ...stream, outcome: 'stream-reset', bytesOut: 9 }, 0, []],
-])('attributes the failures of %s', (_, line, goodCount, expected) => {
+function fail(node: NodeTraffic, route: number, reason: FailureReason = 'server-error', kind = 'GET /'): void {
+  report(node, route, 1, { failures: [{ reason, client: '10.0.0.9', isHidden: false, count: 1, kinds: [kind] }] });
+}
+
+const SHOP_FAILS = 'site-failing:shop.test flotilla failures --host shop.test';
+
+it.each<[string, number, FailureReason, string]>([
+  ['a host', SHOP, 'server-error', SHOP_FAILS],
+  ['a filter before the pool', SHOP, 'auth-unavailable', SHOP_FAILS],
+  ['a wildcard', BLOG, 'server-error', 'site-failing:*.blog.test flotilla failures --pool a'],
+  ['a route without a host', OTHERS, 'server-error', 'site-failing:web flotilla failures --pool b'],
+  ['TCP connections', DB, 'upstream-connect-failure', 'site-failing:db flotilla failures --pool a'],
+])('attributes the failures of %s, beside a healthy site', (_, route, reason, expected) => {
   const cluster = new Cluster();
   const problems = cluster.play(40, () => {
-    cluster.n1.addFailure(line);
-    serve(cluster.n1, OTHERS, goodCount);
+    fail(cluster.n1, route, reason);
+    report(cluster.n1, route === SHOP ? OTHERS : SHOP, 900);
   });
-  expect(problems.map(({ id, next }) => `${id} ${next}`)).toEqual(expected);
+  expect(problems.map(({ severity, id, next }) => `${severity} ${id} ${next}`)).toEqual([`critical ${expected}`]);
 });
 
 it.each<[Partial<FailedHandshake>, string[]]>([
@@ -123,7 +107,7 @@ it.each<[Partial<FailedHandshake>, string[]]>([
   [{ serverName: '', fault: 'missing' }, ['web']],
   [{ serverName: 'scanned.test', fault: 'name' }, []],
   [{ serverName: 'deep.me.blog.test', fault: 'name' }, []],
-  [{ serverName: 'shop.test', fault: null }, []],
+  [{ serverName: '', fault: null }, []],
 ])('attributes the failed handshakes of one client with %j', (fields, expected) => {
   const cluster = new Cluster();
   const handshake = {
@@ -131,7 +115,6 @@ it.each<[Partial<FailedHandshake>, string[]]>([
     serverName: '',
     client: '10.0.0.9',
     certificate: 'c',
-    offer: 1,
     fault: null,
     ...fields,
   };
@@ -142,8 +125,8 @@ it('counts what the other nodes serve, but not their redirects from plain HTTP',
   const problemsWith = (route: number) => {
     const cluster = new Cluster();
     return cluster.play(60, () => {
-      cluster.n1.addFailure(request('shop.test', 'a'));
-      serve(cluster.n2, route, 1);
+      fail(cluster.n1, SHOP);
+      report(cluster.n2, route, 20);
     });
   };
   expect(problemsWith(SHOP)).toEqual([]);
@@ -152,47 +135,37 @@ it('counts what the other nodes serve, but not their redirects from plain HTTP',
   ]);
 });
 
-it.each([
-  ['/item/c9f0-4b?sig=other', 1],
-  ['/item/1?sig=%00', 0],
-  ['/other/1?sig=first', 0],
-])('asks the other nodes whether the failing target %s has worked', (target, expectedCount) => {
+function failingCluster(reason?: FailureReason, kind?: string): Cluster {
   const cluster = new Cluster();
-  cluster.play(5, () => serve(cluster.n2, SHOP, 1, '/item/1?sig=first'));
-  expect(cluster.play(60, () => cluster.n1.addFailure({ ...request('shop.test', 'a'), target }))).toHaveLength(
-    expectedCount,
-  );
-});
-
-function failingCluster(): Cluster {
-  const cluster = new Cluster();
-  const fail = (): void => {
-    cluster.n1.addFailure(request('shop.test', 'a'));
-    cluster.n2.addFailure({ ...request('shop.test', 'a'), client: '10.0.0.8' });
-  };
-  expect(cluster.play(15, fail)).toMatchObject([{ summary: expect.stringContaining('seen on n1, n2') }]);
+  const problems = cluster.play(15, () => [cluster.n1, cluster.n2].forEach((node) => fail(node, SHOP, reason, kind)));
+  expect(problems).toMatchObject([{ severity: 'critical', summary: expect.stringContaining('seen on n1, n2') }]);
   return cluster;
 }
 
-it('keeps a problem through silence and an election, says that nobody has come, and ends it with a success', () => {
+it('keeps a problem through silence and a restart, and ends it only with the request that has failed', () => {
   const cluster = failingCluster();
   expect(cluster.play(300)).toMatchObject([
-    { severity: 'critical', effect: expect.stringContaining('no visitor since') },
+    { severity: 'critical', effect: expect.stringContaining('It ends once GET / works') },
   ]);
   const [before] = cluster.play(600);
   expect(before?.severity).toBe('warning');
-  cluster.elect();
+  cluster.restart();
   expect(cluster.play(600)).toEqual([before]);
-  expect(cluster.play(60, () => serve(cluster.n2, SHOP, 1, '/robots.txt'))).toHaveLength(1);
-  expect(cluster.play(5, () => serve(cluster.n2, SHOP, 1))).toEqual([]);
+  expect(cluster.n2.awaited().map(({ kinds }) => kinds)).toEqual([['GET /', ANY_REQUEST]]);
+  expect(cluster.play(60, () => serve(cluster.n2, SHOP, 'GET /robots.txt', 'GET /a', 'GET /b'))).toHaveLength(1);
+  expect(cluster.play(5, () => serve(cluster.n2, SHOP, 'GET /'))).toEqual([]);
+  expect(cluster.n2.awaited()).toEqual([]);
 });
 
-it('ends a problem once a new connection works, although it stays open', () => {
-  const cluster = failingCluster();
-  const open = (isNew: boolean) => () =>
-    cluster.n2.addOpen([{ key: `web/${routeId(listeners[0]!.routes[SHOP]!)}`, client: '10.0.0.7', isNew }]);
-  expect(cluster.play(60, open(false))).toHaveLength(1);
-  expect(cluster.play(5, open(true))).toEqual([]);
+it.each([
+  ['no-backend', poolKind('a'), 1],
+  ['no-backend', poolKind('replaced'), 0],
+  ['certificate-rejected', certificateKind('web', 'shop.test'), 1],
+  ['certificate-rejected', certificateKind('removed', 'shop.test'), 0],
+] as const)('lets any success end %s of %s only if the site no longer has that', (reason, kind, expectedCount) => {
+  const cluster = failingCluster(reason, kind);
+  expect(cluster.play(60)).toHaveLength(1);
+  expect(cluster.play(60, () => serve(cluster.n2, SHOP, 'GET /'))).toHaveLength(expectedCount);
 });
 
 it('forgets a site that is removed', () => {
@@ -208,7 +181,7 @@ it.each([
 ])('reports refusals with %s for %i clients as %s', (outcome, clientsCount, expected) => {
   const refusals = new Refusals('n1');
   for (let second = 0; second < 10; second++)
-    refusals.add({ ...request('other.test', 'b', outcome), client: `10.0.0.${second % clientsCount}` }, second * 1_000);
+    refusals.add({ ...LINE, pool: 'b', outcome, client: `10.0.0.${second % clientsCount}` }, second * 1_000);
   const at = (nowMs: number) =>
     refusals.findings(nowMs).map(({ severity, code, subject }) => `${severity} ${code}:${subject}`);
   expect([at(10_000), at(30_000)]).toEqual([[expected], []]);

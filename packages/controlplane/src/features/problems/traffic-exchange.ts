@@ -7,7 +7,8 @@ import { LEVEL_OF, type Problem } from '@flotilla/shared';
 import { type ClusterHost, nameOf } from '../../host/cluster-host.ts';
 import type { NodeServices } from '../../node/feature.ts';
 import type { PeerChannel } from '../../rpc/peer-links.ts';
-import { clusterLevel } from '../../state-machine/index.ts';
+import { supportedLevel } from '../../state/held-version.ts';
+import type { MemberRow } from '../../state/members.ts';
 import { NodeTraffic, type Tallies } from './node-traffic.ts';
 import type { RouteIndex } from './route-index.ts';
 import { SiteAccounts } from './site-accounts.ts';
@@ -31,7 +32,7 @@ export class TrafficExchange {
   readonly #channel: PeerChannel<Message>;
   readonly #linked = new Set<string>();
   #leader: string | null | undefined;
-  #isShared = false;
+  #wasAwaiting = false;
   /** When this node last kept the accounts itself, or null if it has cleared them since. */
   #keptMs: number | null = null;
   #talliedSlice = 0;
@@ -44,7 +45,7 @@ export class TrafficExchange {
     this.#recorded = () => features().flatMap((feature) => feature.recordedProblems?.(host.state) ?? []);
     this.traffic = new NodeTraffic(host.nodeId, routes);
     this.accounts = new SiteAccounts(routes);
-    this.#channel = peerLinks.channel<Message>('accounts', {
+    this.#channel = peerLinks.channel<Message>('site-accounts', {
       onOpen: (peer) => {
         this.#linked.add(peer);
         if (this.#leader === host.nodeId) this.#channel.send(peer, { watched: this.accounts.sites });
@@ -71,7 +72,8 @@ export class TrafficExchange {
     const [tallied, closed] = [sliceAt(nowMs - TALLY_DELAY_MS), sliceAt(nowMs - CLOSE_DELAY_MS)];
     if (tallied !== this.#talliedSlice) {
       this.#talliedSlice = tallied;
-      const tallies = this.#takeTallies();
+      this.#tellThreads();
+      const tallies = this.traffic.take();
       if (!isReporting) this.#add(tallies);
       else if (tallies.length > 0) this.#channel.send(leader, { tallies });
     }
@@ -92,26 +94,21 @@ export class TrafficExchange {
     const { state, nodeId } = this.#host;
     const { leader: replica, quorum } = this.#host.status();
     const leader = replica === null || !quorum ? null : nameOf(replica);
-    const isShared = clusterLevel(state) >= LEVEL_OF.siteAccounts;
     const peers = leader === nodeId ? [...state.members.keys()] : [leader ?? nodeId];
-    this.#channel.connect(isShared ? peers : []);
-    if (leader === this.#leader && isShared === this.#isShared) return false;
+    this.#channel.connect(peers.filter((id) => sharesEvidence(state.members.get(id))));
+    if (leader === this.#leader) return false;
     this.#leader = leader;
-    this.#isShared = isShared;
     this.#announced = '';
     // Without the tallies of the other nodes, a node that has no clients would never see the recovery.
-    const isKeeper = leader === null || leader === nodeId;
-    if (isKeeper && (isShared || state.members.size === 1))
-      this.accounts.resume(this.#recorded(), this.traffic.watched, sliceAt(nowMs) * SLICE_MS);
+    if (leader === null || leader === nodeId) this.accounts.resume(this.#recorded(), sliceAt(nowMs) * SLICE_MS);
     return true;
   }
 
-  #takeTallies(): Tallies {
-    const tallies = this.traffic.take();
-    const served = new Set(tallies.flatMap(([site, tally]) => (tally.served > 0 ? site : [])));
-    // Open connections matter only for a site without other successes, and finding them takes a visit to each one.
-    if (this.traffic.watched.keys().some((site) => !served.has(site))) this.#publisher.collectOpen();
-    return tallies;
+  /** It is repeated, because a thread may have restarted, and because the threads then look at their open streams. */
+  #tellThreads(): void {
+    const awaited = this.traffic.awaited();
+    if (this.#wasAwaiting || awaited.length > 0) this.#publisher.awaitKinds(awaited);
+    this.#wasAwaiting = awaited.length > 0;
   }
 
   #add(tallies: Tallies): void {
@@ -127,5 +124,9 @@ export class TrafficExchange {
     for (const peer of this.#linked) this.#channel.send(peer, { watched });
   }
 }
+
+/** An older node keeps accounts of its own traffic. */
+const sharesEvidence = (row: MemberRow | undefined): boolean =>
+  row !== undefined && supportedLevel(row) >= LEVEL_OF.evidence;
 
 const sliceAt = (timeMs: number): number => Math.floor(timeMs / SLICE_MS);

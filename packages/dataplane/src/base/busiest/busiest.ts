@@ -5,7 +5,7 @@
  * Each sample goes into the tables of all hosts, and into those of its host's group. A hash chooses the group, so the
  * number of hosts does not matter. It differs between threads, so no site shares its group with a flooded one everywhere.
  */
-import { type BusiestReport, hash32, type OutcomeName, OUTCOMES } from '@flotilla/shared';
+import { type BusiestReport, hash32, type OutcomeName, OUTCOMES, pathPattern } from '@flotilla/shared';
 import { hostName } from '../../message/host.ts';
 import { clientNetwork } from '../../routing/address.ts';
 import { reportOf } from './report.ts';
@@ -22,12 +22,6 @@ const TABLE_CAPACITY_COUNT = 128;
 /** The groups that have traffic share this capacity, for each kind of table. */
 const GROUPS_CAPACITY_COUNT = 1_024;
 const HOST_MAX_CHARS = 100;
-const PATH_MAX_CHARS = 100;
-const PATH_MAX_SEGMENTS_COUNT = 8;
-/** IDs are replaced before a path is cut, so more of it is read than is kept. */
-const PATH_READ_MAX_CHARS = 512;
-/** A word with one short number that touches a letter, such as `oauth2`, `2fa` or `intro.mp4`, or the version of an API. */
-const NAME_WITH_DIGITS = /^(?:(?:[a-z._-]{0,15}[a-z]\d\d?|\d\d?[a-z])[a-z._-]{0,15}|v\d(?:\.|alpha|beta)\d)$/;
 
 export const hashOfHost = (host: string): number => hash32(host, 0) | 0;
 export const NO_HOST_HASH = hashOfHost('');
@@ -158,13 +152,3 @@ function groupTables({ groups }: Slot, group: number): Tables {
 }
 
 const cut = (text: string, maxChars: number): string => (text.length > maxChars ? `${text.slice(0, maxChars)}…` : text);
-
-const isIdSegment = (segment: string): boolean => /\d/.test(segment) && !NAME_WITH_DIGITS.test(segment);
-
-/** Makes one path of `/orders/123` and `/orders/456`, neither of which would be frequent enough to be listed. */
-function pathPattern(path: string): string {
-  const segments = cut(path, PATH_READ_MAX_CHARS)
-    .split('/', PATH_MAX_SEGMENTS_COUNT + 2)
-    .map((segment, at) => (at > PATH_MAX_SEGMENTS_COUNT ? '…' : isIdSegment(segment) ? '*' : segment));
-  return cut(segments.join('/'), PATH_MAX_CHARS);
-}

@@ -244,11 +244,14 @@ export class StreamListener implements ListenerHandle {
     return !this.closing() && this.#access.admits(clientIp) && !this.#isBlocked(clientIp);
   }
 
-  #reportHandshake({ clientIp }: Tracked, { serverName = '', offer = 0 }: Partial<TlsIdentity>): void {
+  hasValidCertificate(serverName: string): boolean {
+    return this.#tls.inspect(serverName).fault === null;
+  }
+
+  #reportHandshake({ clientIp }: Tracked, { serverName = '' }: Partial<TlsIdentity>): void {
     const describe = () => ({
       listener: this.name,
       serverName,
-      offer,
       client: clientIp ?? '',
       ...this.#tls.inspect(serverName),
     });

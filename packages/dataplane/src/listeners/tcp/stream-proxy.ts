@@ -4,7 +4,7 @@
  *
  * The payload is not inspected, except for the ClientHello of a connection that is passed through, which is forwarded unchanged.
  */
-import { type OutcomeName, OUTCOMES } from '@flotilla/shared';
+import { ANY_REQUEST, poolKind, type OutcomeName, OUTCOMES } from '@flotilla/shared';
 import type { Accepted, ClientConnection, Served } from '../../base/connection.ts';
 import type { Timer } from '../../base/timers.ts';
 import { SocketWriter } from '../../http1/socket-writer.ts';
@@ -74,7 +74,7 @@ export class StreamProxy implements ClientConnection {
   served(): Served | null {
     const route = this.#matchedRoute;
     if (route === null || this.#bytesOut === 0 || this.#reason !== '') return null;
-    return { route, client: this.#accepted.endpoints.clientIp, startedMs: this.#startedMs };
+    return { route, startedMs: this.#startedMs, kinds: () => [ANY_REQUEST, poolKind(this.#poolName)] };
   }
 
   /** Closes the stream at its maximum age. Both sides get a FIN rather than a reset. */
@@ -327,9 +327,9 @@ export class StreamProxy implements ClientConnection {
     const [attempt, route, backend] = [this.#attempt, this.#matchedRoute, this.#upstream?.backend ?? null];
     if (backend !== null) stats.request(backend.pool, backend.id, 0, context.nowMs() - this.#startedMs);
     if (attempt !== null) stats.backend(attempt.backend.pool, attempt.backend.id).attempt(attempt.failure ?? outcome);
-    logStream(context, listener.table().spec, this.#ended(outcome));
+    logStream(context, listener.table().spec, route, this.#ended(outcome));
     if (route === null) return;
-    if (backend !== null) stats.route(route).request(backend.pool, 0, 0);
+    if (backend !== null) stats.route(route).stream(backend.pool);
     if (this.#reason !== '') stats.route(route).streamError(outcome, this.#poolName);
     else if (this.#hasBackendFailed) stats.route(route).backendFailed(this.#poolName);
     else if (OUTCOMES[outcome].isFailure) stats.route(route).note('failures');

@@ -2,7 +2,7 @@
  * Completes TLS handshakes with one set of certificates and settings. Native wires use OpenSSL directly. Node.js sockets
  * use a `tls.Server` that never listens.
  */
-import { constants, hash, X509Certificate } from 'node:crypto';
+import { constants, X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { createSecureContext, createServer, type SecureContextOptions, type Server, type TLSSocket } from 'node:tls';
 import { type KeyPair, replaceSecureContext, TlsServerContext, type TlsSettings } from '@flotilla/native';
@@ -29,8 +29,6 @@ export interface Secured {
 type Done = (secured: Secured) => void;
 
 export class TlsAcceptor {
-  /** See `FailedHandshake.offer`. */
-  readonly offer: number;
   readonly #settings: TlsSettings;
   readonly #keyPairs: readonly KeyPair[];
   #context: TlsServerContext | null = null;
@@ -44,8 +42,6 @@ export class TlsAcceptor {
   constructor(settings: TlsSettings, keyPairs: readonly KeyPair[]) {
     this.#settings = settings;
     this.#keyPairs = keyPairs;
-    const offered = [settings.minVersion, settings.sessionIdContext, ...keyPairs.map(({ certPem }) => certPem)];
-    this.offer = Number.parseInt(hash('sha256', offered.join()).slice(0, 7), 16);
     const loop = currentLoop();
     if (loop === null) createSecureContext(this.#nodeOptions());
     else this.#context = this.#createContext(loop);

@@ -29,7 +29,7 @@ import { answerTlsChallenge } from './tls-challenge.ts';
 import type { SessionTickets } from './tls-tickets.ts';
 
 export type HandshakeOutcome =
-  | { readonly type: 'error'; readonly reason: string; readonly serverName: string; readonly offer: number }
+  | { readonly type: 'error'; readonly reason: string; readonly serverName: string }
   | { readonly type: 'done'; readonly socket: Wire; readonly identity: TlsIdentity };
 
 /**
@@ -192,16 +192,15 @@ export class TlsTermination {
     hostCa: (serverName: string) => Certificate | undefined,
     done: (outcome: HandshakeOutcome) => void,
   ): void {
-    if (this.#current === null) return done({ type: 'error', reason: 'tls-not-configured', serverName: '', offer: 0 });
+    if (this.#current === null) return done({ type: 'error', reason: 'tls-not-configured', serverName: '' });
     const timeout = this.#timers.after(this.#timeoutMs, () => socket.destroy());
     let isCheck = false;
     let serverName = '';
-    let offer = 0;
     const failed = (): void => {
       timeout.cancel();
       if (isCheck) return;
-      if (this.#current?.fallback) done({ type: 'error', reason: 'tls-handshake', serverName, offer });
-      else done({ type: 'error', reason: 'tls-not-configured', serverName, offer });
+      if (this.#current?.fallback) done({ type: 'error', reason: 'tls-handshake', serverName });
+      else done({ type: 'error', reason: 'tls-not-configured', serverName });
     };
     socket.on('close', failed);
     const onHello = (hello: ClientHello): void => {
@@ -215,7 +214,6 @@ export class TlsTermination {
       const chosen = this.#withHostCa(current, hostCa(serverName));
       const ticketKey = this.#tickets.keyFor(ticket, chosen.settings, Date.now());
       const acceptor = acceptorFor(chosen, serverName);
-      offer = acceptor.offer;
       acceptor.accept(socket, ticketKey, (secured) => {
         // OpenSSL does not verify a resumed session again, and may have resumed another ticket than the inspected one.
         const isExpired = (secured.clientCertificate?.validToDate.getTime() ?? Infinity) < Date.now();
@@ -224,7 +222,7 @@ export class TlsTermination {
         if (isExpired || isOutdated || isCheck) return void secured.socket.destroy();
         timeout.cancel();
         socket.off('close', failed);
-        const verifier = { clientCa: chosen.settings.clientCa, hasHostCa: chosen !== current, offer };
+        const verifier = { clientCa: chosen.settings.clientCa, hasHostCa: chosen !== current };
         done({ type: 'done', socket: secured.socket, identity: { ...identityOf(secured, serverName), ...verifier } });
       });
       if (this.#isClosed) this.close();

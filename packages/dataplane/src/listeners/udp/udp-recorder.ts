@@ -52,6 +52,8 @@ export class UdpRecorder {
   /** Counts a datagram that the listener has refused as both an error and a drop. */
   refuse(client: string, reason: DropReason, route: RouteTable | null): null {
     logRefusal(this.#context, this.table.spec, client, reason);
+    const outcome = outcomeOf({ phase: 'stream', reason });
+    if (route !== null) this.stats.evidence.failed(route, { outcome, client, pool: '' });
     this.countError(reason, route);
     return this.drop(reason);
   }
@@ -71,7 +73,7 @@ export class UdpRecorder {
       isWithdrawn: reason !== '' && isWithdrawn(this.#context, backend),
     });
     this.stats.request(backend.pool, backend.id, 0, this.#context.nowMs() - startedMs).attempt(outcome);
-    this.stats.route(route).request(backend.pool, 0, 0);
+    this.stats.route(route).stream(backend.pool);
     const ended = {
       client,
       serverName: '',
@@ -83,6 +85,6 @@ export class UdpRecorder {
       bytesIn,
       bytesOut,
     };
-    logStream(this.#context, this.table.spec, ended);
+    logStream(this.#context, this.table.spec, route, ended);
   }
 }

@@ -129,12 +129,14 @@ export class Coverage {
     const count = this.#routes.values().reduce((total, { testedCount }) => total + testedCount, 0);
     const tooFew = `${count} requests${where} could be compared, and a verdict needs ${rule.EVIDENCE_MIN_COUNT}`;
     const routes = [...this.#scope.routes].flatMap(([key, { label, mayUseKernel }]) => {
-      const { testedCount, openStallsCount, later } = this.#routes.get(key) ?? noTraffic();
+      const { testedCount, openStallsCount, all, later } = this.#routes.get(key) ?? noTraffic();
       // Without a baseline, only a response tells a long poll from a request that hangs.
       if (openStallsCount > 0 && !baseline.has(seriesKey('stalled', key)))
         return `${label}: ${openStallsCount} requests still have no response; they hang or are long polls`;
       if (testedCount > 0) return [];
       if (later.failed.requests > 0) return `${label} had no requests${where} before a later change`;
+      if (all.turnedAway.requests > all.failed.requests)
+        return `${label} had no requests${where} that reached a backend; the cache or a filter has answered them`;
       return `${label} had no requests${where}${mayUseKernel ? ' that a guard can see; those that the kernel forwards are not counted' : ''}`;
     });
     return [

@@ -46,8 +46,8 @@ export function joinDetails({
 }
 
 function detailsOf(row: readonly number[]) {
-  const [redirects = 0, shiftedErrors = 0, failed = 0, rejected = 0, late] = row.slice(DETAILS_AT);
-  return { redirects, shiftedErrors, failed, rejected, late };
+  const [redirects = 0, shiftedErrors = 0, failed = 0, rejected = 0, late, untested = 0] = row.slice(DETAILS_AT);
+  return { redirects, shiftedErrors, failed, rejected, late, untested };
 }
 
 /** Returns how the requests of a row ended. For streams, `clientErrors` are routine endings such as idle timeouts. */
@@ -80,14 +80,17 @@ export function routeCounts(
   { maxLatencyMs = 0 }: GuardSettings,
 ): Counts {
   const [requests = 0, errors = 0, clientErrors = 0, incomplete = 0, , stalled = 0] = row;
-  const { failed, rejected, late } = detailsOf(row);
+  const { failed, rejected, late, untested } = detailsOf(row);
   const slowerThan = (ms: number): number =>
     row
       .slice(BUCKETS_AT + DURATION_BUCKETS_SECONDS.findIndex((seconds) => seconds * 1_000 >= ms) + 1, DETAILS_AT)
       .reduce((total, count) => total + count, 0);
   switch (signal) {
     case 'errors':
-      if (!isStream) return { requests, errors: errors + incomplete + failed };
+      if (!isStream) {
+        const count = errors + incomplete + failed;
+        return { requests: Math.max(requests - untested, Math.min(requests, count)), errors: count };
+      }
       // A stream that reaches no backend is not counted as a request.
       return { requests: Math.max(requests + incomplete, errors + failed), errors: errors + failed - clientErrors };
     case '4xx':

@@ -1,6 +1,6 @@
 /** Registers the tables and commands of notifications with the replicated state machine. */
 import { LEVEL_OF, type Problem, PROBLEM_SEVERITIES } from '@flotilla/shared';
-import { closed, oneOf } from '@flotilla/shared/schema';
+import { closed, oneOf, sparse } from '@flotilla/shared/schema';
 import Type from 'typebox';
 import { commandSchema, textField } from '../../../state/command-schema.ts';
 import { type Context, ok } from '../../../state/context.ts';
@@ -25,6 +25,7 @@ const ProblemField = closed({
   effect: textField,
   next: textField,
   causeId: nullableText,
+  awaits: sparse(LEVEL_OF.evidence, Type.Array(textField, { maxItems: 16 })),
 });
 
 export const notificationsState: StateFeature<NotificationCommand, NotificationTables> = {

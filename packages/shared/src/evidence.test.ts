@@ -1,0 +1,29 @@
+/** Tests the kinds of requests, and the bounded list of failures. */
+import fc from 'fast-check';
+import { expect, it } from 'vitest';
+import { addFailures, type Failures, familyOf, requestKind } from './evidence.ts';
+
+it.each([
+  ['GET', '/orders/7f3?sig=secret', false, 'GET /orders/*?', 'GET **'],
+  ['POST', '/api/v2/cart', false, 'POST /api/v2/cart', 'POST **'],
+  ['GET', '/assets/app-3f9a1.js?v=2', false, 'GET /assets/*.js?', 'GET **.js'],
+  ['GET', '/live', true, 'UPGRADE /live', 'UPGRADE **'],
+])('names the kind of %s %s', (method, target, isUpgrade, kind, family) => {
+  expect([requestKind(method, target, isUpgrade), familyOf(kind)]).toEqual([kind, family]);
+});
+
+it('loses no failure and keeps the worst client, however many clients fail', () => {
+  let overflowsCount = 0;
+  const property = fc.property(fc.array(fc.nat(99), { maxLength: 200, size: 'max' }), fc.nat(200), (clients, at) => {
+    const list: Failures[] = [];
+    const rows = clients.map((client) => ({ client: String(client), count: 1 }));
+    for (const row of rows.toSpliced(at, 0, { client: 'bot', count: 1_000 }))
+      addFailures(list, { ...row, reason: 'server-error', isHidden: false, kinds: [row.client] });
+    expect(list.reduce((sum, { count }) => sum + count, 0)).toBe(clients.length + 1_000);
+    expect(list).toContainEqual(expect.objectContaining({ client: 'bot', count: 1_000 }));
+    expect(list.length).toBeLessThanOrEqual(17);
+    if (list.some(({ client }) => client === '')) overflowsCount++;
+  });
+  fc.assert(property, { numRuns: 50 });
+  expect(overflowsCount).toBeGreaterThan(0);
+});

@@ -1,0 +1,112 @@
+/**
+ * What the end of a request shows. It speaks only for the layer that it has reached: a cache hit shows that TLS and the
+ * filters work, but nothing about the backend. The proxy decides this once, and guards and problems read the result.
+ *
+ * A *kind* names what has failed or worked, such as `POST /cart`, `pool shop` or `certificate https/shop.example.com`.
+ */
+import { isOutcomeName, type OutcomeName, OUTCOMES } from './outcomes.ts';
+
+/** An outcome, or a handshake that failed with or without a known fault of the certificate. */
+export type FailureReason = OutcomeName | 'certificate-rejected' | 'handshake-failed';
+
+export function failedLayer(reason: FailureReason): 'tls' | 'filters' | 'backend' {
+  if (!isOutcomeName(reason)) return 'tls';
+  return OUTCOMES[reason].phase === 'request' ? 'filters' : 'backend';
+}
+
+/** True if the request failed before a backend could read it, so that its content cannot be the cause. */
+export const failsAnyRequest = (reason: FailureReason): boolean =>
+  isOutcomeName(reason)
+    ? ['request', 'queue', 'connect'].includes(OUTCOMES[reason].phase)
+    : reason === 'certificate-rejected';
+
+/** False for what an operator has intended, such as a maintenance page or a drain, and for a client's own fault. */
+export function isSiteFailure(outcome: OutcomeName): boolean {
+  const { isFailure, fault } = OUTCOMES[outcome];
+  return isFailure && (fault === 'backend' || fault === 'proxy') && outcome !== 'drain-deadline';
+}
+
+/** The failures of one client for one reason. */
+export interface Failures {
+  readonly reason: FailureReason;
+  /** '' stands for all the clients for which the list had no room. */
+  readonly client: string;
+  /** True if the cache has served an old response instead. */
+  readonly isHidden: boolean;
+  readonly count: number;
+  /** A sample. */
+  readonly kinds: readonly string[];
+}
+
+export interface Evidence {
+  readonly failures: Failures[];
+  /** Those of the awaited kinds that have worked. */
+  readonly worked: string[];
+}
+
+const FAILURES_MAX_COUNT = 16;
+const KINDS_MAX_COUNT = 12;
+
+/** Adds to a bounded list. If it is full, the client with the fewest failures loses its name, but no failure is lost. */
+export function addFailures(list: Failures[], added: Failures): void {
+  const at = list.findIndex(
+    ({ reason, client, isHidden }) => reason === added.reason && client === added.client && isHidden === added.isHidden,
+  );
+  const known = list[at];
+  if (known !== undefined) {
+    const kinds = [...new Set([...known.kinds, ...added.kinds])].slice(0, KINDS_MAX_COUNT);
+    list[at] = { ...known, count: known.count + added.count, kinds };
+    return;
+  }
+  list.push(added);
+  const named = list.filter(({ client }) => client !== '');
+  if (named.length <= FAILURES_MAX_COUNT) return;
+  const least = named.reduce((a, b) => (b.count <= a.count ? b : a));
+  list.splice(list.indexOf(least), 1);
+  addFailures(list, { ...least, client: '' });
+}
+
+// ---- kinds ----
+
+/** Any success of a backend, or of a route that has none. */
+export const ANY_REQUEST = 'any request';
+export const ANY_CLIENT = 'client *';
+
+export const poolKind = (pool: string): string => `pool ${pool}`;
+export const clientKind = (address: string): string => `client ${address}`;
+export const certificateKind = (listener: string, serverName: string): string =>
+  `certificate ${listener}/${serverName}`;
+
+const PATH_MAX_CHARS = 100;
+const PATH_MAX_SEGMENTS_COUNT = 8;
+/** IDs are replaced before a path is cut, so more of it is read than is kept. */
+const PATH_READ_MAX_CHARS = 512;
+/** A word with one short number that touches a letter, such as `oauth2`, `2fa` or `intro.mp4`, or the version of an API. */
+const NAME_WITH_DIGITS = /^(?:(?:[a-z._-]{0,15}[a-z]\d\d?|\d\d?[a-z])[a-z._-]{0,15}|v\d(?:\.|alpha|beta)\d)$/;
+const EXTENSION = /\.[a-z]\w{0,4}(?=\??$)/i;
+
+const cut = (text: string, maxChars: number): string => (text.length > maxChars ? `${text.slice(0, maxChars)}…` : text);
+const isIdSegment = (segment: string): boolean => /\d/.test(segment) && !NAME_WITH_DIGITS.test(segment);
+
+/** Makes one path of `/orders/123` and `/orders/456`, neither of which would be frequent enough by itself. */
+export function pathPattern(path: string): string {
+  const segments = cut(path, PATH_READ_MAX_CHARS)
+    .split('/', PATH_MAX_SEGMENTS_COUNT + 2)
+    .map((segment, at) => (at > PATH_MAX_SEGMENTS_COUNT ? '…' : isIdSegment(segment) ? '*' : segment));
+  return cut(segments.join('/'), PATH_MAX_CHARS);
+}
+
+/** Returns a text such as `GET /images/*.png`, `GET /search?` or `UPGRADE /live`. It has no IDs and no query. */
+export function requestKind(method: string, target: string, isUpgrade: boolean): string {
+  const [path = '', query] = target.split('?', 2);
+  const pattern = pathPattern(path);
+  const extension = pattern.endsWith('*') ? (EXTENSION.exec(path)?.[0] ?? '') : '';
+  return `${isUpgrade ? 'UPGRADE' : cut(method, 20)} ${pattern}${extension}${query === undefined ? '' : '?'}`;
+}
+
+/** Returns the name for all kinds that are like this one: `GET **` for pages, `GET **.png` for such images. */
+export function familyOf(kind: string): string {
+  const [word = '', rest = ''] = kind.split(' ');
+  if (word === 'client') return ANY_CLIENT;
+  return rest.startsWith('/') ? `${word} **${EXTENSION.exec(rest)?.[0] ?? ''}` : kind;
+}
