@@ -107,7 +107,8 @@ async function certificates(authority: TestAuthority) {
     issue('untrusted', 'untrusted', unknownCa),
     issue('chain', 'chain', intermediate),
   ]);
-  return { initial, later: await Promise.all([issue('wrong', 'other'), issue('renewed')]) };
+  const later = await Promise.all([issue('wrong', 'other'), issue('renewed')]);
+  return { initial, later, repaired: await issue('expired') };
 }
 
 type Addresses = Record<'app' | 'dead' | 'restarted' | 'dns' | 'receiver', string>;
@@ -244,7 +245,7 @@ it('announces each incident of a site as the manual says, and wakes nobody for a
   };
   await using cluster = await Cluster.start({ backends: 1 });
   const authority = await TestAuthority.create();
-  const { initial, later } = await certificates(authority);
+  const { initial, later, repaired } = await certificates(authority);
   await cluster.request('PUT', '/v1/config?wait=applied', documentOf(addresses, initial));
   await waitFor('a heartbeat', () => heartbeatsCount > 0);
   for (const item of later) await cluster.request('PUT', `/v1/certificates/${item.name}`, item);
@@ -263,7 +264,13 @@ it('announces each incident of a site as the manual says, and wakes nobody for a
       timeoutMs: 90_000,
     },
   );
+  await cluster.request('PUT', '/v1/certificates/expired', repaired);
   await sleep(QUIET_MS);
+  await waitFor('the end of the outage of the renewed certificate, and of no other', async () => {
+    const { items } = await cluster.request('GET', '/v1/problems');
+    const ids = (items as Problem[]).map(({ id }) => id);
+    return !ids.includes('site-failing:expired.test') && ids.includes('site-failing:wrong.test');
+  });
   expect(differences(SITUATIONS, announced)).toEqual([]);
   expect(heartbeatsCount).toBe(1);
   expect(await cluster.request('POST', '/v1/notifications/relay', { urlSecret: 'alive', id: '' })).toEqual({

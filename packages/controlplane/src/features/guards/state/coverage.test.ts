@@ -34,6 +34,12 @@ describe('a change', () => {
   it.each<[string, Load, Load, RegExp]>([
     ['working routes', HEALTHY, HEALTHY, /^healthy/],
     ['an idle route', HEALTHY, IDLE, /^unseen: route x .* had no requests; in total, 0 of \d+ requests failed$/],
+    [
+      'only cache hits',
+      HEALTHY,
+      withX(counts({ untested: 10 })),
+      /^unseen: route x .*no requests that reached a backend/,
+    ],
     ['a silent node', HEALTHY, { ...HEALTHY, bindErrors: null }, /^unseen: node n1 did not report/],
     ['a route that still fails', withX(BAD), withX(counts({ errors: 3 })), /^failing: route x .*already failing/],
     ['a repaired route', withX(BAD), HEALTHY, /^healthy/],

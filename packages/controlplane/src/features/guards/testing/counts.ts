@@ -3,7 +3,7 @@ import { DURATION_BUCKETS_SECONDS, STALLED_AFTER_MS } from '@flotilla/shared';
 import { joinDetails } from '../state/series.ts';
 
 const TOTALS = ['requests', 'errors', 'clientErrors', 'incomplete', 'shifted', 'stalled'] as const;
-const DETAILS = ['redirects', 'shiftedErrors', 'failed', 'rejected', 'late'] as const;
+const DETAILS = ['redirects', 'shiftedErrors', 'failed', 'rejected', 'late', 'untested'] as const;
 
 type Name = (typeof TOTALS)[number] | (typeof DETAILS)[number] | 'durationMs';
 
