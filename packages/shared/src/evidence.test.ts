@@ -8,7 +8,8 @@ it.each([
   ['POST', '/api/v2/cart', false, 'POST /api/v2/cart', 'POST **'],
   ['GET', '/assets/app-3f9a1.js?v=2', false, 'GET /assets/*.js?', 'GET **.js'],
   ['GET', '/live', true, 'UPGRADE /live', 'UPGRADE **'],
-])('names the kind of %s %s', (method, target, isUpgrade, kind, family) => {
+])('names the kind of %s %s', (...row) => {
+  const [method, target, isUpgrade, kind, family] = row;
   expect([requestKind(method, target, isUpgrade), familyOf(kind)]).toEqual([kind, family]);
 });
 
