@@ -1,10 +1,9 @@
 /** Checks what a client gets for each host of an app. It connects as a client does, but sends no request to a backend. */
 import { once } from 'node:events';
-import { connect, type Socket } from 'node:net';
-import { connect as connectTls, TLSSocket } from 'node:tls';
+import { connect } from 'node:net';
 import { errorText, formatHostPort, isWildcard, type StoredListener } from '@flotilla/shared';
-import { isAddress } from '@flotilla/shared/apps';
 import { resolveListenerAddress, virtualIp } from '@flotilla/shared/schema';
+import { certificateFault } from '../../node/certificate-visit.ts';
 import type { ControlSettings } from '../../ports.ts';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import { steeringOf, virtualAddressesOf } from '../configuration/state/index.ts';
@@ -57,33 +56,24 @@ const ownAddress = ({ bindAddress }: Visitor): string => (isWildcard(bindAddress
 
 async function visit(host: string, listener: StoredListener, ip: string, node: Visitor): Promise<string | null> {
   const target = { host: ip, port: listener.port + node.portOffset };
-  const name = host.replace(/^\*/, 'any');
-  // Only the clients know which CAs they trust, so the chain is not verified.
-  const socket: Socket =
-    listener.tls === null
-      ? connect(target)
-      : connectTls({ ...target, rejectUnauthorized: false, ...(!isAddress(host) && { servername: name }) });
   try {
-    const signal = AbortSignal.timeout(VISIT_TIMEOUT_MS);
-    await once(socket, socket instanceof TLSSocket ? 'secureConnect' : 'connect', { signal });
-    return socket instanceof TLSSocket ? certificateObstacle(socket, name) : null;
+    if (listener.tls === null) return await connectOnce(target);
+    const fault = await certificateFault(ip, target.port, host, VISIT_TIMEOUT_MS);
+    return fault === '' ? null : `its certificate ${fault}, so clients refuse it`;
   } catch (error) {
     const isRestricted = listener.proxyProtocol.accept || Boolean(listener.allow?.length ?? listener.deny?.length);
     if (isRestricted) return NOT_ADMITTED;
     const reason = (error as Error).name === 'AbortError' ? 'no response' : errorText(error);
     return `${node.nodeId} cannot connect to ${formatHostPort(target)}: ${reason}`;
-  } finally {
-    socket.on('error', () => undefined).destroy();
   }
 }
 
-function certificateObstacle(socket: TLSSocket, name: string): string | null {
-  const certificate = socket.getPeerX509Certificate();
-  const match = isAddress(name)
-    ? certificate?.checkIP(name.replaceAll(/[[\]]/g, ''))
-    : certificate?.checkHost(name, { subject: 'never' });
-  if (certificate === undefined || match === undefined)
-    return 'its certificate does not have that name, so clients refuse it';
-  if (certificate.validToDate.getTime() < Date.now()) return 'its certificate has expired';
-  return certificate.validFromDate.getTime() > Date.now() ? 'its certificate is not valid yet' : null;
+async function connectOnce(target: { readonly host: string; readonly port: number }): Promise<null> {
+  const socket = connect(target);
+  try {
+    await once(socket, 'connect', { signal: AbortSignal.timeout(VISIT_TIMEOUT_MS) });
+    return null;
+  } finally {
+    socket.on('error', () => undefined).destroy();
+  }
 }

@@ -1,8 +1,6 @@
 /** Connects to a listener, and leaves before a request. The proxy counts such a connection neither as a client nor as an error. */
-import { once } from 'node:events';
 import { connect } from 'node:net';
-import { connect as connectTls, createSecureContext, type SecureContext } from 'node:tls';
-import { VISIT_PROTOCOL } from '@flotilla/shared';
+import { certificateFault } from '../../node/certificate-visit.ts';
 
 const TIMEOUT_MS = 2_000;
 
@@ -33,24 +31,6 @@ export function visitPort(host: string, port: number): Promise<VisitResult> {
   });
 }
 
-let secureContext: SecureContext | undefined;
-
 /** Returns what is wrong with the certificate that a host gets, '' if nothing is, or null if there was no handshake. */
-export async function visitHost(ip: string, port: number, host: string): Promise<string | null> {
-  const servername = host.replace(/^\*/, 'any');
-  // Only the clients know which CAs they trust, so the chain is not verified.
-  secureContext ??= createSecureContext({ ca: [] });
-  const ALPNProtocols = ['h2', 'http/1.1', VISIT_PROTOCOL];
-  const socket = connectTls({ host: ip, port, servername, secureContext, ALPNProtocols, rejectUnauthorized: false });
-  try {
-    await once(socket.unref(), 'secureConnect', { signal: AbortSignal.timeout(TIMEOUT_MS) });
-    const certificate = socket.getPeerX509Certificate();
-    if (certificate?.checkHost(servername, { subject: 'never' }) === undefined) return 'does not have that name';
-    if (certificate.validToDate.getTime() < Date.now()) return 'has expired';
-    return certificate.validFromDate.getTime() > Date.now() ? 'is not valid yet' : '';
-  } catch {
-    return null;
-  } finally {
-    socket.on('error', () => undefined).destroy();
-  }
-}
+export const visitHost = (ip: string, port: number, host: string): Promise<string | null> =>
+  certificateFault(ip, port, host, TIMEOUT_MS).catch(() => null);
