@@ -1,29 +1,50 @@
-# Prometheus alert rules. `critical` means that requests are failing or will with the next failure. `warning` can wait
-# until the morning. Use one scrape job per cluster. If it is not called `flotilla`, change the name in the first rule.
+# Prometheus alert rules. Only the first three are `critical`: they fire if `flotilla problems` has a critical problem, or
+# if no node is left to report one. The warnings add details, and can wait until the morning. Use one scrape job per
+# cluster. If it is not called `flotilla`, change the name in the two rules that read `up`.
 groups:
   - name: flotilla
     rules:
-      - alert: FlotillaNodeDown
-        expr: up{job="flotilla"} == 0
+      - alert: FlotillaClusterDown
+        expr: max by (job) (up{job="flotilla"}) == 0
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: Node {{ $labels.instance }} is not responding
-          description: Start it again, or repair its machine or network. If it is lost for good, replace it (docs/production.md, step 5).
+          summary: No node is responding
+          description: Start the nodes, or repair their machines or the network between them and Prometheus.
 
+      # A node that is cut off reports `no-quorum` too, although the cluster works. Nodes that are starting report nothing.
       - alert: FlotillaNoLeader
-        expr: max by (job) (flotilla_raft_has_leader) == 0
+        expr: |
+          max by (job) (flotilla_raft_has_leader) == 0
+          or min by (job) (flotilla_problems{severity="critical", code="no-quorum"}) > 0
         for: 30s
         labels: { severity: critical }
         annotations:
-          summary: The cluster has no leader and refuses all changes
-          description: Traffic continues with the last known state. Start the nodes that are down, and check the network between the nodes. Nothing is lost.
+          summary: The cluster has no working leader and refuses all changes
+          description: Traffic continues with the last known state. Start the nodes that are down, and check their disks and the network between them. Nothing is lost.
+
+      # A node that was removed says nothing about the cluster.
+      - alert: FlotillaClientsFailing
+        expr: max by (job) (flotilla_problems{severity="critical", code!~"no-quorum|node-removed"}) > 0
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: The cluster has a critical problem, such as a failing site or address
+          description: '`flotilla problems` names it, and the command to type next (docs/problems.md).'
+
+      - alert: FlotillaNodeDown
+        expr: up{job="flotilla"} == 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: Node {{ $labels.instance }} is not responding
+          description: Start it again, or repair its machine or network. If it is lost for good, replace it (docs/production.md, step 5).
 
       # Unlike readiness, this also covers a witness, a single node, and the disks of all nodes at once.
       - alert: FlotillaDiskStalled
         expr: flotilla_disk_stalled == 1
         for: 1m
-        labels: { severity: critical }
+        labels: { severity: warning }
         annotations:
           summary: The disk of node {{ $labels.instance }} does not respond
           description: The node applies no changes and does not count for the quorum. Repair its disk, or replace the node (docs/failure-modes.md).
@@ -36,7 +57,7 @@ groups:
             unless on (job, instance) flotilla_disk_stalled == 1
           ) == 0
         for: 1m
-        labels: { severity: critical }
+        labels: { severity: warning }
         annotations:
           summary: Pool {{ $labels.pool }} has no available backend
           description: Its backends are down, out of service or missing. `flotilla health` shows the health check results from each node.
@@ -50,7 +71,7 @@ groups:
             unless on (job, instance) flotilla_disk_stalled == 1
           ) == 0
         for: 2m
-        labels: { severity: critical }
+        labels: { severity: warning }
         annotations:
           summary: Node {{ $labels.instance }} has no available backend of pool {{ $labels.pool }}
           description: Requests that reach this node fail. `flotilla health` shows its health check results. Repair its backends, or drain it.
@@ -66,7 +87,7 @@ groups:
           or sum by (job, pool) (increase(flotilla_failures_total{pool!="", outcome="client-gave-up"}[5m])) > 10
             > 0.25 * sum by (job, pool) (increase(flotilla_requests_total[5m]) or 0 * flotilla_failures_total)
         for: 5m
-        labels: { severity: critical }
+        labels: { severity: warning }
         annotations:
           summary: More than 1% of the requests to pool {{ $labels.pool }} fail
           description: '`flotilla failures --pool {{ $labels.pool }}` lists them, and docs/outcomes.md explains each outcome.'
@@ -79,7 +100,7 @@ groups:
           }[5m])) > 10
             > 0.01 * sum by (job, listener) (increase(flotilla_requests_total[5m]) or 0 * flotilla_connections)
         for: 5m
-        labels: { severity: critical }
+        labels: { severity: warning }
         annotations:
           summary: Flotilla cannot serve more than 1% of the traffic of listener {{ $labels.listener }}
           description: '`flotilla failures` lists the failures, and docs/outcomes.md explains each outcome.'
@@ -101,29 +122,17 @@ groups:
             / sum by (job, listener, route) (rate(flotilla_route_requests_total[5m])) > 0.01
           and sum by (job, listener, route) (increase(flotilla_route_errors_total[5m])) > 10
         for: 5m
-        labels: { severity: critical }
+        labels: { severity: warning }
         annotations:
           summary: More than 1% of the requests of route {{ $labels.listener }}/{{ $labels.route }} fail
           description: '`flotilla failures` lists the failed requests, and `flotilla history` the latest changes.'
-
-      # The cluster's own rules also notice a quiet site and a lasting overload. The other critical codes have rules here.
-      - alert: FlotillaClientsFailing
-        expr: |
-          max by (job) (
-            flotilla_problems{severity="critical", code=~"site-failing|address-(unreachable|conflict)|(pool|node)-overloaded|memory-low"}
-          ) > 0
-        for: 1m
-        labels: { severity: critical }
-        annotations:
-          summary: A site or address is failing, or clients are refused because of an overload
-          description: '`flotilla problems` names it, and the command to type next (docs/problems.md).'
 
       # Every node reports the count of the whole cluster. increase() would also fire for a node that is catching up.
       - alert: FlotillaUndoFailed
         expr: |
           max by (job, cause) (flotilla_guards_total{status="undo-failed"})
             > min_over_time(max by (job, cause) (flotilla_guards_total{status="undo-failed"})[1h:1m])
-        labels: { severity: critical }
+        labels: { severity: warning }
         annotations:
           summary: A guard could not undo a change (cause {{ $labels.cause }})
           description: It may still do harm. `flotilla guards REVISION` shows the reason. Correct the configuration, or roll it back (docs/guards.md).
@@ -132,7 +141,7 @@ groups:
         expr: |
           max by (job) (flotilla_guards_reopened_total)
             > min_over_time(max by (job) (flotilla_guards_reopened_total)[1h:1m])
-        labels: { severity: critical }
+        labels: { severity: warning }
         annotations:
           summary: An undo has reverted a secret, a client CA or an access rule
           description: Revoked access may work again. `flotilla history` names the values. Set them again with --no-guard (docs/guards.md).
@@ -149,7 +158,7 @@ groups:
       - alert: FlotillaAddressWithoutHolder
         expr: max by (job, name, address) (flotilla_steering_address_held) == 0
         for: 30s
-        labels: { severity: critical }
+        labels: { severity: warning }
         annotations:
           summary: No node holds the virtual address {{ $labels.address }}
           description: Clients cannot connect to it. `flotilla steering` shows for each node why it does not take the address.
@@ -157,7 +166,7 @@ groups:
       - alert: FlotillaDnsDown
         expr: flotilla_dns_up == 0 unless flotilla_node_draining == 1
         for: 1m
-        labels: { severity: critical }
+        labels: { severity: warning }
         annotations:
           summary: Node {{ $labels.instance }} answers no DNS queries
           description: Another program may have the port. `flotilla status --server` with its address shows the reason.
@@ -167,7 +176,7 @@ groups:
           max by (job, instance) (flotilla_bgp_session_up) == 0
           unless on (job, instance) flotilla_node_draining == 1
         for: 2m
-        labels: { severity: critical }
+        labels: { severity: warning }
         annotations:
           summary: Node {{ $labels.instance }} has no BGP session
           description: Routers send it no traffic. `flotilla steering` shows the state of each session.
@@ -186,7 +195,7 @@ groups:
           max by (job, site) (flotilla_site_reachable) == 0
           unless on (job, site) flotilla_site_drained == 1
         for: 1m
-        labels: { severity: critical }
+        labels: { severity: warning }
         annotations:
           summary: Location {{ $labels.site }} sends no reports
           description: The location or its links are down, or its secret differs. `flotilla sites` shows the reason. If the repair takes long, drain the location (docs/sites.md).
@@ -194,7 +203,7 @@ groups:
       - alert: FlotillaSiteCutOff
         expr: flotilla_site_cut_off == 1
         for: 1m
-        labels: { severity: critical }
+        labels: { severity: warning }
         annotations:
           summary: Node {{ $labels.instance }} has reports from fewer than half of the locations
           description: It does not answer failover names with its own location. Repair its links. If the other locations are really down, run `flotilla sites drain` for each of them at this location.
@@ -202,7 +211,7 @@ groups:
       - alert: FlotillaNameWithoutSite
         expr: max by (job, name) (flotilla_site_available) == 0
         for: 30s
-        labels: { severity: critical }
+        labels: { severity: warning }
         annotations:
           summary: No location can serve {{ $labels.name }}
           description: Clients are sent to locations that are down or drained. `flotilla sites` shows the reason for each location.
@@ -214,7 +223,7 @@ groups:
           unless on (job, site) flotilla_site_drained == 1
           unless on (job, site) max by (job, site) (flotilla_site_reachable) == 0
         for: 2m
-        labels: { severity: critical }
+        labels: { severity: warning }
         annotations:
           summary: Location {{ $labels.site }} cannot serve {{ $labels.name }}
           description: It lacks ready nodes or healthy backends, or its addresses refuse connections. `flotilla sites` shows the reason.
@@ -383,7 +392,7 @@ groups:
           min by (job, name) (flotilla_acme_expiry_timestamp_seconds) - time() < 2 * 86400
           and max by (job, name) (flotilla_acme_failing) == 1
         for: 30m
-        labels: { severity: critical }
+        labels: { severity: warning }
         annotations:
           summary: Certificate {{ $labels.name }} is missing or expires within two days, and its orders fail
           description: '`flotilla certs list` shows the reason. Fix it, then run `flotilla certs renew` (docs/acme.md).'

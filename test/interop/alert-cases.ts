@@ -1,5 +1,5 @@
 /** The series with which alerts.test.ts tests each example alert, in the order of the rules. */
-import { type OutcomeName, OUTCOMES } from '@flotilla/shared';
+import { type OutcomeName, OUTCOMES, PROBLEM_CODES } from '@flotilla/shared';
 
 export const EVERY_SECONDS = 15;
 
@@ -58,14 +58,17 @@ const ofSite = (metric: string, instance = 'n1'): string =>
   `flotilla_site_${metric}{instance="${instance}",site="fra"}`;
 const serves = (site: string, instance = 'n1'): string =>
   `flotilla_site_available{instance="${instance}",name="www",site="${site}"}`;
+const problems = (code: string, severity = 'critical', instance = 'n1'): string =>
+  `flotilla_problems{instance="${instance}",code="${code}",severity="${severity}"}`;
+const pages = (code: string): Labels[] => (code === 'no-quorum' || code === 'node-removed' ? [] : [{}]);
 const fra = { site: 'fra' };
 /** A counter that increases once, after five minutes. */
 const once = '0+0x20 1+0x460';
 
 export const CASES: Readonly<Record<string, readonly Case[]>> = {
-  FlotillaNodeDown: [
-    { series: { 'up{instance="n1"}': '1 1 0+0x20', 'up{instance="n2"}': always(1) }, at: '2m', fires: [n1] },
-    silent('1m', { 'up{instance="n1"}': '1 0 0 1 1 1 1' }),
+  FlotillaClusterDown: [
+    { series: { 'up{instance="n1"}': always(0), 'up{instance="n2"}': always(0) }, at: '2m', fires: [{}] },
+    silent('2m', { 'up{instance="n1"}': always(0), 'up{instance="n2"}': always(1) }),
   ],
   FlotillaNoLeader: [
     {
@@ -81,6 +84,16 @@ export const CASES: Readonly<Record<string, readonly Case[]>> = {
       'flotilla_raft_has_leader{instance="n1"}': always(0),
       'flotilla_raft_has_leader{instance="n2"}': '1+0x8 0 1+0x20',
     }),
+    { series: { [problems('no-quorum')]: always(1) }, at: '1m', fires: [{}] },
+    silent('1m', { [problems('no-quorum')]: always(1), [problems('no-quorum', 'critical', 'n2')]: always(0) }),
+  ],
+  FlotillaClientsFailing: [
+    ...PROBLEM_CODES.map((code) => ({ series: { [problems(code)]: always(1) }, at: '1m', fires: pages(code) })),
+    silent('2m', { [problems('site-failing', 'warning')]: always(1), [problems('pool-down', 'planned')]: always(1) }),
+  ],
+  FlotillaNodeDown: [
+    { series: { 'up{instance="n1"}': '1 1 0+0x20', 'up{instance="n2"}': always(1) }, at: '2m', fires: [n1] },
+    silent('1m', { 'up{instance="n1"}': '1 0 0 1 1 1 1' }),
   ],
   FlotillaDiskStalled: [
     { series: { 'flotilla_disk_stalled{instance="n1"}': always(1) }, at: '2m', fires: [n1] },
@@ -147,10 +160,6 @@ export const CASES: Readonly<Record<string, readonly Case[]>> = {
       fires: [{ listener: 'web', route: 'shop' }],
     },
     silent('15m', { [ofRoute('requests', 'shop')]: rises(1), [ofRoute('errors', 'shop')]: eachMinute }),
-  ],
-  FlotillaClientsFailing: [
-    { series: { 'flotilla_problems{code="site-failing",severity="critical"}': always(1) }, at: '2m', fires: [{}] },
-    silent('2m', { 'flotilla_problems{code="pool-overloaded",severity="warning"}': always(1) }),
   ],
   FlotillaUndoFailed: [
     { series: { [guards('undo-failed', 'errors')]: once }, at: '6m', fires: [{ cause: 'errors' }] },

@@ -15,6 +15,7 @@ const FILE = join(REPOSITORY, 'examples/production/alerts.yaml');
 
 interface Rule {
   readonly alert: string;
+  readonly expr: string;
   readonly labels: Readonly<Record<string, string>>;
   readonly annotations: Readonly<Record<string, string>>;
 }
@@ -47,6 +48,16 @@ function promtoolTest({ alert, labels: own, annotations }: Rule, { series, at, f
     ],
   };
 }
+
+it('leaves it to the list of problems what is critical, unless no node can report one', () => {
+  const critical = rules.filter(({ labels }) => labels['severity'] === 'critical');
+  const series = critical.map(({ alert, expr }) => [alert, expr.match(/\b(up|flotilla_\w+)\b(\{severity="\w+")?/g)]);
+  expect(Object.fromEntries(series)).toEqual({
+    FlotillaClusterDown: ['up'],
+    FlotillaNoLeader: ['flotilla_raft_has_leader', 'flotilla_problems{severity="critical"'],
+    FlotillaClientsFailing: ['flotilla_problems{severity="critical"'],
+  });
+});
 
 describe.skipIf(!has('promtool'))('the alert rules', () => {
   const scratch = new Scratch();

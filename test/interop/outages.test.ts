@@ -314,6 +314,8 @@ describe.skipIf(!has('promtool') || !has('curl') || !canMakeNetworks())('the exa
     await expectFiring(targets, ['NodeFenced']);
     await Promise.all([n2, n3].map((node) => node.process.end('SIGKILL')));
     await expectFiring(targets, ['NodeFenced', 'NodeDown n2', 'NodeDown n3', 'NoLeader']);
+    await cluster.node('n1').process.end('SIGKILL');
+    await expectFiring(targets, ['NodeDown n1', 'NodeDown n2', 'NodeDown n3', 'ClusterDown']);
   });
 
   it('fire for an address without a holder and a dead router, but not for the load of a single address', async () => {
