@@ -2,10 +2,11 @@
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, writeFileSync } from 'node:fs';
-import { get, type IncomingMessage } from 'node:http';
+import { createServer, get, type IncomingMessage } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { dirname, join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { TestAuthority } from '@flotilla/dataplane/testing';
 import { freePorts, waitFor } from '@flotilla/shared/testing';
 import { Cluster, type ClusterNode, WEB_PORT } from '../harness/cluster.ts';
@@ -164,6 +165,40 @@ it('prints Serving only for the hosts whose certificate the node has seen', asyn
     `https://www.wiki.test:${httpsPort}/ is configured, but its certificate does not have that name`,
   );
   await run(0, 'delete', 'app', 'wiki');
+});
+
+it('prints Serving only if a backend has accepted a request, and says what one that rejects them wants', async () => {
+  let rejection: string | null = 'Client sent an HTTP request to an HTTPS server.';
+  const server = createServer(({ headers }, response) => {
+    const page = headers.host === 'inner.test' ? null : rejection;
+    response.writeHead(page === null ? 200 : 400).end(page);
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => server.close().closeAllConnections());
+  const backends = [{ id: 'b', address: `127.0.0.1:${(server.address() as AddressInfo).port}` }];
+  const file = (fields: object = {}) => fileOf('picky', { backends, health: { intervalMs: 200 }, ...fields });
+  const isServing = async (path: string) =>
+    JSON.parse((await node.run('apply', '--yes', path, '-o', 'json')).stdout).serving;
+  const isListed = async () => (await node.run('problems')).stdout.includes('backend-rejecting');
+  const whenPrinted = (text: string) => waitFor(text, async () => (await apply(0, file())).includes(text));
+
+  expect(await apply(0, file())).toMatch(/is configured, but backend picky\/b .*wants TLS; add "upstream: \{ tls/);
+  expect(await isServing(file())).toBe(false);
+  await waitFor('the problem', isListed);
+  rejection = 'This API has no home page.';
+  await whenPrinted('responds to its check with status 400. It may want');
+  expect([await isServing(file()), await isListed()]).toEqual([true, false]);
+  rejection = null;
+  await whenPrinted('Serving http://picky.test');
+
+  const health = { protocol: 'none' };
+  rejection = '<h1>Bad Request (400)</h1>';
+  expect(await apply(0, file({ health }))).toContain('add "picky.test" to Django');
+  expect(await apply(0, file({ health, routes: [{ rewrite: { host: 'inner.test' } }] }))).toContain('Serving');
+  server.close().closeAllConnections();
+  expect(await apply(0, file({ health }))).toContain('backend picky/b fails a request for /: connection refused');
+  expect(await isServing(file({ health }))).toBe(false);
+  await run(0, 'delete', 'app', 'picky');
 });
 
 it('prints a file for a running site, and applies it only with --take-over', async () => {

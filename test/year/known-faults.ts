@@ -6,10 +6,6 @@ const ROLLOUTS = ['deploy', 'deploy broken', 'shift'];
 
 export const KNOWN_FAULTS: Readonly<Record<string, (violation: Violation) => boolean>> = {
   // ---- what counts as a success ----
-  'apply says Serving if the backend responds to everything with 400': (it) =>
-    it.step.options[0] === 'tls' && it.text.startsWith('apply says'),
-  'apply says Serving if a backend without a health check is closed': (it) =>
-    it.app?.spec.check === 'none' && it.step.options[0] !== 'tls' && /^apply says Serving.* 50[23]/.test(it.text),
   'a stale page or a scanner ends an outage': (it) =>
     /has ENDED/.test(it.text) && (it.app?.spec.cache !== 'none' || it.app.spec.robots === 'scanner'),
   'the cache hides a dead application from the pager': (it) =>

@@ -29,6 +29,7 @@ export * from './evidence.ts';
 export * from './outcomes.ts';
 export * from './pins/index.ts';
 export * from './problems.ts';
+export * from './rejections.ts';
 export * from './quotas/index.ts';
 export * from './schema/light.ts';
 export * from './splice.ts';

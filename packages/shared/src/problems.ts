@@ -64,6 +64,7 @@ export const PROBLEM_CODES = [
   'token-expiring',
   'backup-failed',
   'backup-overdue',
+  'backend-rejecting',
 ] as const;
 
 export type ProblemCode = (typeof PROBLEM_CODES)[number];

@@ -1,11 +1,11 @@
-/** Finds out whether clients get an app after a change. A URL counts as served only if a node has visited it. */
+/** Finds out whether clients get an app after a change. A URL counts as served only if a node has reached its listener and its backends. */
 import { type AppOutcome, type AppSummary, type ConfigDiff, type NodeStatus, oneLine } from '@flotilla/shared';
 import { type App, covers, DEFAULT_PORTS, isForHost } from '@flotilla/shared/apps';
 import { type ApiClient, ApiError, LOCAL_READ } from '../client/index.ts';
 import type { ApiContext } from '../command-base/index.ts';
 import { backendLine, readBackends, waitForCertificate } from '../expose/reports.ts';
 import { FLOTILLA } from '../invocation.ts';
-import { reportOutcome } from '../outcome/index.ts';
+import { backendDoubts, reportOutcome } from '../outcome/index.ts';
 import { isInService, remark, show } from '../output/index.ts';
 import { Deadline } from '../wait.ts';
 
@@ -84,11 +84,14 @@ export async function reportHosts(
     if (pools.has(state.pool) && state.verdict === 'down') print(backendLine(`${state.pool}/${state.id}`, state));
   const { items: health } = await client.get('GET /v1/health', { query: LOCAL_READ });
   const working = new Set(health.filter((item) => item.verdict === 'up' && isInService(item)).map(({ pool }) => pool));
+  const doubts = await backendDoubts(client, pools);
   const faults = await listenerFaults(client, apps, revision);
   const { node } = await client.get('GET /v1/status');
   let serving = true;
   for (const app of apps) {
     const visits = await visitsOf(client, app.name);
+    const ofPools = app.pools.flatMap((pool) => doubts.get(pool) ?? []);
+    const rejection = ofPools.find(({ isFault }) => isFault);
     for (const { host, url } of app.hosts) {
       const seen = visits.find((visit) => visit.host === host);
       const down = app.pools.filter((pool) => !working.has(pool));
@@ -102,11 +105,13 @@ export async function reportHosts(
         seen?.isChecked === true && seen.obstacle !== null && `is configured, but ${seen.obstacle}`,
         app.isInMaintenance && 'is in maintenance',
         down.length > 0 && `is configured, but no backend of pool ${down.join(', ')} is up and in service`,
+        rejection !== undefined && `is configured, but ${rejection.text}`,
       ].find((text) => text !== false);
       serving &&= obstacle === undefined;
       const shown = url ?? host;
-      // A site behind a CDN admits no node. That is no fault, so it must not fail a pipeline that reads `serving`.
-      const doubt = obstacle ?? (seen?.isChecked === false ? `is configured, but ${seen.obstacle}` : undefined);
+      // A doubt, as about a site that admits only a CDN, is no fault, so it must not fail a pipeline that reads `serving`.
+      const unseen = ofPools[0]?.text ?? (seen?.isChecked === false ? seen.obstacle : null);
+      const doubt = obstacle ?? (unseen === null ? undefined : `is configured, but ${unseen}`);
       if (format === 'table') show(oneLine(doubt === undefined ? `Serving ${shown}` : `${shown} ${doubt}`));
     }
   }

@@ -7,6 +7,8 @@ import { colors, describePoolsDown, isInService, remark } from '../output/index.
 import { poll } from '../wait.ts';
 import { routedPools, switchedPools } from './switched-pools.ts';
 
+export { backendDoubts } from './backend-doubts.ts';
+
 export interface Change {
   /** If the command changed nothing, this is the current revision, so a repeated command has the same result. */
   readonly revision: number;

@@ -1,7 +1,7 @@
 /**
  * Finds pools without a healthy backend and explains why. Their requests fail even though the configuration is valid.
  */
-import type { BackendHealth, PoolConfig } from '@flotilla/shared';
+import { type BackendHealth, isRejection, type PoolConfig } from '@flotilla/shared';
 import { type ApiClient, LOCAL_READ, type MayLack } from '../client/index.ts';
 
 /** Version 0.1.0 does not send `state`. */
@@ -49,6 +49,7 @@ function reasonOf({ verdict, state = 'enabled', reason, observers }: Health): st
 
 /** Suggests changing the health check if it fails with an unexpected status. Most web servers have no `/ready` path. */
 function adviceOf({ name, health }: PoolConfig, backends: readonly Health[]): string {
-  if (health.protocol !== 'http' || !backends.some((item) => reasonOf(item).startsWith('status '))) return '';
+  const isWrongStatus = (reason: string): boolean => reason.startsWith('status ') && !isRejection(reason);
+  if (health.protocol !== 'http' || !backends.map(reasonOf).some(isWrongStatus)) return '';
   return `. Health checks expect ${health.expectStatus.join(' or ')} from ${health.method} ${health.path}; change that with health.path or health.expectStatus of ${name}`;
 }

@@ -121,3 +121,38 @@ it('knows the checks that only one server passes', () => {
   expect(onlyOnePasses({ protocol: 'tcp', path: '/primary' })).toBe(false);
   expect(onlyOnePasses({ protocol: 'redis', path: '/', role: 'master' })).toBe(true);
 });
+
+/** Like the default check of an app. */
+const LENIENT = { host: 'shop.test', expectStatus: [200, 400, 403, 421] };
+const NGINX: Reply = [400, {}, '<center>The plain HTTP request was sent to HTTPS port</center>'];
+const DJANGO: Reply = [400, { 'content-length': '26' }, '<h1>Bad Request (400)</h1>'];
+const WANTS_TLS = 'status 400, because it wants TLS; add "upstream: { tls: {} }"';
+const WRONG_HOST = 'because it rejects the host name; add';
+
+describe.each([false, true])('a response that rejects the request, with HTTP/2: %s', (http2) => {
+  it.each<[object, Reply, string]>([
+    [LENIENT, NGINX, `up: ${WANTS_TLS}`],
+    [{}, [400, {}, 'Client sent an HTTP request to an HTTPS server.'], `dead: ${WANTS_TLS}`],
+    [LENIENT, DJANGO, `up: status 400, ${WRONG_HOST} "shop.test" to Django's ALLOWED_HOSTS`],
+    [
+      LENIENT,
+      [403, {}, `${' '.repeat(9_000)}Blocked hosts: shop.test`],
+      `up: status 403, ${WRONG_HOST} "shop.test" to Rails' config.hosts`,
+    ],
+    [LENIENT, [421], `up: status 421, ${WRONG_HOST} "routes: [{ rewrite: { host: ITS_NAME } }]"`],
+    [LENIENT, [403, {}, 'Log in first'], 'up: status 403'],
+    [{ ...LENIENT, method: 'HEAD' }, DJANGO, 'up: status 400'],
+    // These checks differ from the requests of clients.
+    [{ ...LENIENT, host: null }, DJANGO, 'up: status 400'],
+    [{ ...LENIENT, tls: false }, NGINX, 'up: status 400'],
+    [{ expectStatus: [400] }, NGINX, 'up: status 400'],
+  ])('check %# names only a cause that clients meet too', async (health, reply, expected) => {
+    const { port } = await serve(http2, reply);
+    expect(await probeKind(port, { protocol: 'http', ...health }, { http2 })).toBe(expected);
+  });
+});
+
+it('keeps the verdict of a check whose error page never ends', async () => {
+  const port = await listen(createServer((socket) => socket.resume().write('HTTP/1.1 403 Forbidden\r\n\r\n')));
+  expect(await probeKind(port, { protocol: 'http', ...LENIENT, timeoutMs: 1_000 })).toBe('up: status 403');
+});

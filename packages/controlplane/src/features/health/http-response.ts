@@ -6,6 +6,7 @@ import { type HealthSpec, isObject, type PatroniRole, patroniRoles } from '@flot
 import { type Outcome, SERVER_BUSY } from './attempt.ts';
 import { down, otherRole } from './conversation.ts';
 import { PAGE_BODY_MAX_BYTES, PROBE_BODY_MAX_BYTES } from './limits.ts';
+import { rejectionAdvice } from './rejections.ts';
 import { HTTPS_REDIRECT } from './state/current-health.ts';
 import type { ProbeResponse, ProbeTarget } from './target.ts';
 
@@ -20,7 +21,7 @@ const UNAVAILABLE = 503;
 export const dependsOnHeaders = (status: number): boolean => status === TOO_MANY_REQUESTS || REDIRECTS.has(status);
 
 /** Without `headers`, the result is that of a response that has none. */
-export function evaluateStatus(target: ProbeTarget, status: number, headers?: ResponseHeaders): Outcome {
+export function evaluateStatus(target: ProbeTarget, status: number, headers?: ResponseHeaders, body = ''): Outcome {
   const { expectStatus, otherRoleStatus } = target.health;
   const detail = `status ${status}`;
   if (otherRoleStatus?.includes(status) === true) return otherRole(detail);
@@ -28,7 +29,7 @@ export function evaluateStatus(target: ProbeTarget, status: number, headers?: Re
   if (REDIRECTS.has(status)) return { ok, detail: detail + redirectAdvice(target, headers?.get('location')) };
   // Servers also use 503 and a bare 429 to report that they are not the primary, so neither may keep connections open.
   const isBusy = !ok && status === TOO_MANY_REQUESTS && headers?.get('retry-after') !== undefined;
-  return isBusy ? busy(target, detail) : { ok, detail };
+  return isBusy ? busy(target, detail) : { ok, detail: detail + rejectionAdvice(target, status, body) };
 }
 
 const isHtml = (contentType = ''): boolean => /^text\/html\b/i.test(contentType);
@@ -43,7 +44,10 @@ export const withBody = (head: ProbeResponse, body: string): ProbeResponse =>
   isHtml(head.contentType) ? { ...head, html: body } : head;
 
 /** Evaluates a page whose body is complete. */
-export const evaluatePage = (status: number): Outcome => ({ ok: status < SERVER_ERROR, detail: `status ${status}` });
+export const evaluatePage = (target: ProbeTarget, status: number, body = ''): Outcome => ({
+  ok: status < SERVER_ERROR,
+  detail: `status ${status}${rejectionAdvice(target, status, body)}`,
+});
 
 /** An overloaded agent on another port reveals nothing about its server, which may have been demoted meanwhile. */
 export function busy({ isTrafficPort }: ProbeTarget, detail: string): Outcome {

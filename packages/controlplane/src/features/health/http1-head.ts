@@ -1,7 +1,8 @@
-/** Reads the response to an HTTP/1.1 check that needs no body, and stops as soon as the result is known. */
+/** Reads the response to an HTTP/1.1 check whose verdict needs no body, and stops as soon as the result is known. */
 import type { Attempt } from './attempt.ts';
 import { dependsOnHeaders, evaluateStatus } from './http-response.ts';
 import { PROBE_BODY_MAX_BYTES } from './limits.ts';
+import { mayReject } from './rejections.ts';
 import type { ProbeTarget } from './target.ts';
 
 /** Lines may end with a bare line feed (RFC 9112 §2.2), as those of shell scripts often do. */
@@ -16,15 +17,24 @@ export function http1Reader(target: ProbeTarget, attempt: Attempt): (latin1: str
     if (response === 'garbage') return attempt.settle(false, 'not an HTTP response');
     if (response !== null) {
       const { status, text } = response;
-      const headers = dependsOnHeaders(status) ? headersOf(text) : undefined;
-      const outcome = evaluateStatus(target, status, headers ?? undefined);
+      const readsBody = mayReject(target, status);
+      const headers = readsBody || dependsOnHeaders(status) ? headersOf(text) : undefined;
+      const body = readsBody && headers ? text.slice(text.search(HEAD_END)).replace(HEAD_END, '') : '';
+      const outcome = evaluateStatus(target, status, headers ?? undefined, body);
       attempt.response = { status };
       attempt.decided = outcome;
-      if (headers !== null) return attempt.settle(outcome.ok, outcome.detail);
+      const awaitsBody = readsBody && headers && target.health.method !== 'HEAD' && !isComplete(headers, body);
+      if (headers !== null && !awaitsBody) return attempt.settle(outcome.ok, outcome.detail);
     }
     if (received.length > PROBE_BODY_MAX_BYTES) attempt.settle(false, 'response headers too large');
   };
 }
+
+/** A body without a length ends with the connection. The sizes of chunks stay in the text, which is only searched. */
+const isComplete = (headers: ReadonlyMap<string, string>, body: string): boolean =>
+  headers.has('transfer-encoding')
+    ? /(^|\n)0\r\n\r\n$/.test(body)
+    : body.length >= Number(headers.get('content-length'));
 
 /** Returns the status of a status line, or NaN. */
 export const statusOf = (line: string): number => Number(/^HTTP\/1\.[01] (\d{3})(?: |$)/.exec(line)?.[1]);

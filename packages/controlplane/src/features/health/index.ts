@@ -24,6 +24,7 @@ import { probe } from './probe.ts';
 import { probeRoute } from './probe-route.ts';
 import type { Opinion } from './opinion.ts';
 import { Prober, type ProberOptions } from './prober.ts';
+import { RejectingBackends } from './rejecting-backends.ts';
 import { healthRoutes } from './routes.ts';
 import { isReturningMaster, isStarting } from './state/admission.ts';
 import { hasFailureKinds } from './state/checks.ts';
@@ -90,7 +91,9 @@ export function healthWith(node: NodeServices, runProbe: typeof probe): ReturnTy
       const updates = overlayUpdates(overlay, member);
       ejectOutliers(node, member, plan, () => updates.request());
       const observer = newObserver(member, prober, plan, log);
+      const rejecting = new RejectingBackends();
       onOpinion = (opinion) => {
+        rejecting.note(opinion);
         if (isOwn(opinion.pool, opinion.backend)) observer.note(opinion);
         if (!opinion.ok) plan.doubt(opinion.pool, opinion.backend);
         updates.request();
@@ -102,6 +105,7 @@ export function healthWith(node: NodeServices, runProbe: typeof probe): ReturnTy
       const reportKinds = kindReports(host, prober, onOpinion);
       return {
         start: () => observer.start(),
+        findings: () => rejecting.findings(host.state, prober),
         onRouting({ pools, secrets: changed }, removed) {
           secrets = changed ?? secrets;
           const replaced = removed && [...removed.pools, ...pools.map(({ name }) => name)];

@@ -19,6 +19,7 @@ import {
   withBody,
 } from './http-response.ts';
 import { PROBE_BODY_MAX_BYTES } from './limits.ts';
+import { mayReject } from './rejections.ts';
 import { evaluateBody, evaluateEncoding } from './scripts/http-body.ts';
 import type { ProbeTarget } from './target.ts';
 
@@ -45,12 +46,12 @@ export function probeHttp2(target: ProbeTarget, socket: Socket, attempt: Attempt
       const head = { status, location: fields.location, contentType: fields['content-type'] };
       const maxBytes = pageMaxBytes(head.contentType);
       attempt.response = head;
-      if (maxBytes === 0) return settle(attempt, evaluatePage(status));
+      if (maxBytes === 0) return settle(attempt, evaluatePage(target, status));
       // Node.js reports a reset with NO_ERROR as the end of the body.
       const length = status === 304 ? 0 : Math.min(Number(fields['content-length'] ?? 0), maxBytes);
       const evaluate = (body: string): Outcome => {
         attempt.response = withBody(head, body);
-        return body.length < length ? down(RESET) : evaluatePage(status);
+        return body.length < length ? down(RESET) : evaluatePage(target, status, body);
       };
       return examineBody(request, attempt, evaluate, maxBytes);
     }
@@ -61,9 +62,13 @@ export function probeHttp2(target: ProbeTarget, socket: Socket, attempt: Attempt
       if (failure !== null) return settle(attempt, failure);
       return examineBody(request, attempt, (body) => evaluateBody(health, status, body));
     }
-    if (!mayReportRole(health, status)) return settle(attempt, outcome);
+    if (!mayReportRole(health, status) && !mayReject(target, status)) return settle(attempt, outcome);
     attempt.decided = outcome;
-    examineBody(request, attempt, (body) => (attempt.decided = evaluateRole(health, body) ?? outcome));
+    const explain = (body: string): Outcome =>
+      mayReportRole(health, status)
+        ? (evaluateRole(health, body) ?? outcome)
+        : evaluateStatus(target, status, undefined, body);
+    examineBody(request, attempt, (body) => (attempt.decided = explain(body)));
   });
   request.on('error', (error) => attempt.settle(false, error.message));
   request.end();

@@ -48,6 +48,7 @@ export const DEFAULTS: Readonly<Record<ProblemCode, Defaults>> = {
   'listener-failing': warning('doctor', 'Clients cannot connect to that port of the node.'),
   'backend-down': warning('health', OTHER_BACKENDS),
   'backend-avoided': warning('health', 'The other backends get its requests until it serves well again.'),
+  'backend-rejecting': warning('health', 'It stays in service, so its clients get that error too.'),
   'certificate-expiring': warning('certs list', 'It is rejected once it has expired.'),
   'certificate-order-failed': warning('certs list', 'Clients get the current certificate until it expires.'),
   'certificate-wrong': warning('certs list', 'Clients that verify the certificate cannot connect.'),

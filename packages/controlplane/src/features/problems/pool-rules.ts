@@ -1,5 +1,13 @@
 /** Finds the problems of a pool that clients use, and of its backends. Pure. */
-import { awaitsCheck, gradeBackend, isInService, poolFallback, problemId, type RoutedVerdict } from '@flotilla/shared';
+import {
+  awaitsCheck,
+  gradeBackend,
+  isInService,
+  isRejection,
+  poolFallback,
+  problemId,
+  type RoutedVerdict,
+} from '@flotilla/shared';
 import { type Finding, WORK_GRACE_MS } from '../../node/finding.ts';
 import { backendKey, type PoolRow, type ReadonlyState } from '../../state-machine/index.ts';
 import { type BackendRow, backendIds } from '../configuration/state/index.ts';
@@ -29,7 +37,7 @@ export function isUnusual({ backends, verdicts }: ReadonlyState, key: string): b
 /** Who gets the pool. */
 export interface PoolClients {
   readonly hosts: ReadonlySet<string | null>;
-  /** True if the nodes see it when clients fail. The pool is then critical only once they do. */
+  /** True if the nodes see it when clients fail. The failing site is then the critical problem, not its pool. */
   readonly isObserved: boolean;
 }
 
@@ -80,7 +88,7 @@ function poolDown(state: ReadonlyState, pool: PoolRow, backends: readonly Backen
   }
   const reason = failureOf(state, failed);
   // Most web servers lack the default path of the check.
-  const isWrongStatus = health.protocol === 'http' && /^status [34]/.test(reason);
+  const isWrongStatus = health.protocol === 'http' && /^status [34]/.test(reason) && !isRejection(reason);
   const advice = isWrongStatus ? '; check health.path and health.expectStatus' : '';
   const hasTime = backends.every((backend) => isInService(backend) && !backend.isLocal);
   return {

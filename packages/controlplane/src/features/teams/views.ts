@@ -175,6 +175,7 @@ const SUBJECTS: Partial<Record<ProblemCode, ItemKind | 'guard' | 'token' | 'clus
   'pool-overloaded': 'pool',
   'backend-down': 'pool',
   'backend-avoided': 'pool',
+  'backend-rejecting': 'pool',
   'backend-drained': 'pool',
   'backend-starting': 'pool',
   'discovery-failing': 'pool',

@@ -73,7 +73,7 @@ export function* fetchPage(peer: Conversation, target: ProbeTarget): Reading<Out
   const body = yield* readBody(peer, status, headers, pageMaxBytes(head.contentType));
   if (body === null) return down(INVALID_FRAMING);
   peer.attempt.response = withBody(head, body);
-  return evaluatePage(status);
+  return evaluatePage(target, status, body);
 }
 
 /** Sends the request, and returns the status of the final response, or the line that came in place of a status line. */

@@ -2,7 +2,7 @@
  * Reads backend health with up-to-date reasons. The reason stored with a verdict dates from the verdict's last change:
  * a backend that refused connections then may be returning 404 now.
  */
-import type { BackendHealth } from '@flotilla/shared';
+import { type BackendHealth, isRejection } from '@flotilla/shared';
 import { backendKey, type ReadonlyState } from '../../../state/state.ts';
 import { machineOf } from './machines.ts';
 import { observersOf } from './observer-sets.ts';
@@ -20,7 +20,7 @@ export function readHealthNow(state: ReadonlyState): HealthNow[] {
     const config = state.backends.get(backendKey(item.pool, item.backend))?.config;
     return {
       ...item,
-      reason: currentReason(state, item) + busyNote(state, item) + redirectNote(item),
+      reason: currentReason(state, item) + busyNote(state, item) + weakPassNote(item),
       state: config?.state ?? 'enabled',
       weight: config?.weight ?? 0,
     };
@@ -49,9 +49,11 @@ function busyNote(state: ReadonlyState, { pool, backend, verdict, observers }: H
 }
 
 /** Such a check passes without reaching the application, however broken that is. */
-function redirectNote({ verdict, observers }: HealthItem): string {
-  const redirected = observers.find(({ ok, counts, detail }) => ok && counts && detail.includes(HTTPS_REDIRECT));
-  return verdict === 'up' && redirected !== undefined ? `; but only by ${redirected.detail}` : '';
+function weakPassNote({ verdict, observers }: HealthItem): string {
+  const weak = observers.find(
+    ({ ok, counts, detail }) => ok && counts && (detail.includes(HTTPS_REDIRECT) || isRejection(detail)),
+  );
+  return verdict === 'up' && weak !== undefined ? `; but only by ${weak.detail}` : '';
 }
 
 function machineNote(state: ReadonlyState, key: string): string {
