@@ -17,7 +17,7 @@ export const INCIDENT_TABLE: ReadonlyMap<string, { readonly expected: string[]; 
     ([, name = '', severity, codes = '']) => [
       name,
       {
-        expected: Array.from(codes.matchAll(/`(.+?)`/g), ([, code]) => `${severity} ${code}`),
+        expected: Array.from(codes.matchAll(/(?:(warning) )?`(.+?)`/g), ([, own = severity, code]) => `${own} ${code}`),
         isSilent: severity === 'none',
       },
     ],

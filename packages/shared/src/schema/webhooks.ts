@@ -29,7 +29,7 @@ export type WebhookConfig = CompleteStatic<typeof WebhookSchema>;
 export const MutedProblemsSchema = Type.Array(Type.String({ maxLength: 512 }), {
   maxItems: MUTED_MAX_COUNT,
   description:
-    'Problems that count as planned, and so send no message: each is a code, or `CODE:SUBJECT`. If a problem was announced before it was muted, its end is announced too.',
+    'Problems that count as planned, and so send no message: each is a code, or `CODE:SUBJECT`. `site-failing:HOST` also covers the pools that only muted sites use. Muting does not end a problem that was already announced.',
 });
 
 /** Checks the references to secrets. Paths are relative to the settings. */

@@ -4,7 +4,6 @@ import {
   compareProblems,
   oneLine,
   type Problem,
-  type ProblemCode,
   PROBLEM_SEVERITIES,
   problemId,
 } from '@flotilla/shared';
@@ -14,8 +13,8 @@ import { DEFAULTS } from './defaults.ts';
 /** A summary can quote a long error of a backend, a certificate authority or a provider. */
 const SUMMARY_MAX_CHARS = 500;
 const NAMED_NODES_MAX_COUNT = 4;
-/** These harm only the clients that come, so they are critical only as the cause of a failing site. */
-const LATENT_CODES: readonly ProblemCode[] = ['pool-down', 'certificate-expiring', 'certificate-order-failed'];
+/** The subject of these codes is a pool, or one of its backends. */
+const OF_POOL = /^(pool|backend|discovery)-/;
 
 /** The problems that one node finds. */
 export type NodeReport = ApiResponse<'GET /v1/problems/own'>;
@@ -76,10 +75,12 @@ export interface Sources {
   readonly hasQuorum: boolean;
   /** The setting `mutedProblems`. Problems with one of these codes or ids get the severity `planned`. */
   readonly muted?: readonly string[] | undefined;
+  /** Returns the sites that use a pool. Its problems are muted if all of these are. */
+  readonly sitesOf?: (pool: string) => readonly string[];
 }
 
 /** Returns one problem for each id, the worst first. */
-export function mergeProblems({ common, byNode, memberCount, hasQuorum, muted = [] }: Sources): Problem[] {
+export function mergeProblems({ common, byNode, memberCount, hasQuorum, muted = [], sitesOf }: Sources): Problem[] {
   const merged = new Map<string, Candidate>();
   const reports = [...byNode].sort(([a], [b]) => (a < b ? -1 : 1));
   const reported = reports.flatMap(([node, items]) => items.map((item) => ({ node, item })));
@@ -94,15 +95,15 @@ export function mergeProblems({ common, byNode, memberCount, hasQuorum, muted = 
     const other = merged.get(item.id);
     merged.set(item.id, other !== undefined && isWorse(other, item) ? other : item);
   }
+  const hasOnlyMutedSites = ({ code, subject }: Candidate): boolean => {
+    const sites = (muted.length > 0 && OF_POOL.test(code) && sitesOf?.(subject.split('/')[0] ?? '')) || [];
+    return sites.length > 0 && sites.every((site) => muted.includes(problemId('site-failing', site)));
+  };
   for (const [id, item] of merged)
-    if (muted.includes(id) || muted.includes(item.code))
+    if (muted.includes(id) || muted.includes(item.code) || hasOnlyMutedSites(item))
       merged.set(id, { ...item, severity: 'planned', summary: `Muted: ${item.summary}` });
   const causeOf = ({ causeIds }: Candidate): string | null =>
     causeIds.find((id) => (merged.get(id)?.severity ?? 'planned') !== 'planned') ?? null;
-  for (const item of merged.values()) {
-    const cause = item.code === 'site-failing' && item.severity === 'critical' && merged.get(causeOf(item) ?? '');
-    if (cause && LATENT_CODES.includes(cause.code)) merged.set(cause.id, { ...cause, severity: 'critical' });
-  }
   return Array.from(merged.values(), (item) => {
     const { causeIds: _causeIds, seenOn: _seenOn, ...problem } = item;
     return { ...problem, next: hasQuorum ? problem.next : withoutQuorum(problem.next), causeId: causeOf(item) };

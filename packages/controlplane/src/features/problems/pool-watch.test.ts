@@ -24,9 +24,9 @@ class Fixture {
     this.problems();
   }
 
-  configure(backends: readonly object[] = [{}, {}], route: object = { pool: 'api' }): void {
+  configure(backends: readonly object[] = [{}, {}], route: object | object[] = { pool: 'api' }): void {
     const list = backends.map((fields, at) => ({ id: `b${at + 1}`, address: `10.0.0.${at + 1}:80`, ...fields }));
-    const listeners = [{ name: 'web', port: 8080, protocol: 'http', routes: [route] }];
+    const listeners = [{ name: 'web', port: 8080, protocol: 'http', routes: [route].flat() }];
     const document = { ...sampleDocument(0, { backends: list }), listeners };
     const result = this.log.run({ type: 'config.replace', document });
     if (!result.ok) throw new Error(JSON.stringify(result));
@@ -36,9 +36,10 @@ class Fixture {
     this.log.observe('n1', false, ...ids.map((id) => `api/${id}`));
   }
 
-  problems(findings = this.watch.findings(null)) {
+  problems(findings = this.watch.findings(null), muted: string[] = []) {
     const common = new Onsets().complete(findings, { nowMs: this.log.nowMs, logOffsetMs: 0 });
-    return mergeProblems({ common, byNode: new Map(), memberCount: 1, hasQuorum: true });
+    const sitesOf = (pool: string) => this.watch.sitesOf(pool);
+    return mergeProblems({ common, byNode: new Map(), memberCount: 1, hasQuorum: true, muted, sitesOf });
   }
 }
 
@@ -120,7 +121,7 @@ it('dates a pool that is down from the verdict on its last backend', () => {
   });
 });
 
-it('names the host of a pool that is down, and makes that critical once the clients of the site fail', () => {
+it('names the host of a pool that is down, and lists it as the cause of one critical problem', () => {
   const fixture = new Fixture();
   fixture.configure([], { match: { host: 'shop.test' }, pool: 'api' });
   const down = fixture.watch.findings(null);
@@ -133,8 +134,27 @@ it('names the host of a pool that is down, and makes that critical once the clie
     summary: 'It fails',
     causeIds: ['pool-down:api'],
   } as const;
-  const lines = fixture.problems([...down, site]).map(({ severity, id }) => `${severity} ${id}`);
-  expect(lines).toEqual(['critical site-failing:shop.test', 'critical pool-down:api']);
+  expect(fixture.problems([...down, site])).toMatchObject([
+    { severity: 'critical', id: 'site-failing:shop.test', causeId: 'pool-down:api' },
+    { severity: 'warning', id: 'pool-down:api' },
+  ]);
+});
+
+it.each([
+  [['a.test'], ['site-failing:a.test'], 'planned'],
+  [['a.test', 'b.test'], ['site-failing:a.test'], 'warning'],
+  [['a.test', 'b.test'], ['site-failing:a.test', 'site-failing:b.test'], 'planned'],
+  [['a.test', null], ['site-failing:a.test'], 'warning'],
+  [[null], ['site-failing:web'], 'planned'],
+  [['a.test'], ['clients-giving-up:a.test', 'site-failing'], 'warning'],
+])('lists the pool of %j and its backends, if %j is muted, as %s', (hosts, muted, severity) => {
+  const fixture = new Fixture();
+  fixture.configure(
+    [{}, {}],
+    hosts.map((host) => ({ match: { host }, pool: 'api' })),
+  );
+  fixture.fail('b1', 'b2');
+  expect(fixture.problems(undefined, muted).map((problem) => problem.severity)).toEqual([severity, severity, severity]);
 });
 
 it('reports a pool that is down only for this node', () => {

@@ -54,6 +54,11 @@ export class PoolWatch {
     return this.#evaluate(new Set(overlay.down.map(({ pool }) => pool)), overlayVerdicts(overlay));
   }
 
+  /** Returns nothing for a pool that also has clients of DNS, which belong to no site. */
+  sitesOf(pool: string): string[] {
+    return dnsPools(this.#state()).includes(pool) ? [] : [...(this.#routes().useOf(pool)?.sites ?? [])];
+  }
+
   #evaluate(names: ReadonlySet<string>, local: LocalVerdicts | undefined): Finding[] {
     if (names.size === 0) return [];
     const state = this.#state();

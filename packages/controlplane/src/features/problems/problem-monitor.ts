@@ -187,6 +187,7 @@ export class ProblemMonitor {
       memberCount: facts.members.length,
       hasQuorum: facts.quorumLoss === null,
       muted: host.state.settings.get('settings')?.mutedProblems,
+      sitesOf: (pool) => this.#pools.sitesOf(pool),
     });
     const items = all.slice(0, ITEMS_MAX_COUNT);
     const isKnown = (isWorking && tasks.caughtUp) || facts.quorumLoss !== null;

@@ -19,6 +19,7 @@ export interface SiteRoute {
 export interface PoolUse {
   /** Null stands for a route that is for all hosts. */
   readonly hosts: Set<string | null>;
+  readonly sites: Set<string>;
   /** False if the kernel forwards clients to it, whose failures no proxy thread sees. */
   isObserved: boolean;
 }
@@ -71,8 +72,9 @@ function poolUses(listeners: readonly ListenerSpec[]): Map<string, PoolUse> {
   for (const spec of listeners.filter(({ filters }) => !isInMaintenance(filters)))
     for (const route of spec.routes.filter(({ filters }) => !isInMaintenance(filters)))
       for (const pool of poolsOf({ filters: spec.filters ?? [], routes: [route] })) {
-        const use = uses.getOrInsertComputed(pool, () => ({ hosts: new Set(), isObserved: true }));
+        const use = uses.getOrInsertComputed(pool, () => ({ hosts: new Set(), sites: new Set(), isObserved: true }));
         use.hosts.add(hostOf(route));
+        use.sites.add(hostOf(route) ?? spec.name);
         use.isObserved &&= spec.engine === 'proxy';
       }
   return uses;
