@@ -158,6 +158,7 @@ export const REQUESTS: readonly RecordedRequest[] = [
   ['GET', '/v1/steering/own', 200],
   ['GET', '/v1/steering/short-lease', 200],
   ['POST', '/v1/steering/check', 200, { body: { needs: [] } }],
+  ['POST', '/v1/steering/standbys', 200, { body: {} }],
   ['GET', '/v1/steering/memory?service=l_none', 200],
   ['GET', '/v1/members/{:leader}/status', 200],
   ['PUT', '/v1/members/{:leader}/drain', 200, drain(60_000)],

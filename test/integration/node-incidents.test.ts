@@ -105,6 +105,20 @@ describe.skipIf(!canMakeNetworks())('on three machines', () => {
     await whenOn('n1', IPS.moved);
   });
 
+  it('counts only the standbys whose port is open, and says if it cannot tell', async () => {
+    const mayStop = () => cluster.node('n2').run('may-stop', 'n1');
+    const close = (id: string) => firewall(id, `ip daddr ${cluster.lan.machine(id).address} tcp dport 80 drop`);
+    close('n2');
+    expect(await mayStop()).toMatchObject({ code: 0, stdout: expect.stringMatching(/continues without it$/m) });
+    await waitFor('the closed standby', async () => (await listed()).includes('node-unreachable:n2'), SLOW);
+    close('n3');
+    expect(await mayStop()).toMatchObject({ code: 1, stdout: expect.stringContaining('n3: it cannot be reached') });
+    close('n1');
+    expect(await mayStop()).toMatchObject({ code: 0, stdout: expect.stringContaining('which is not known') });
+    for (const id of cluster.ids) cluster.lan.shell(id, 'nft delete table inet host');
+    await waitFor('the repair', async () => !(await listed()).includes('node-unreachable:n2'), SLOW);
+  });
+
   it('refuses to stop the only node that can hold an address', async () => {
     cluster.lan.shell('n1', 'ip link set eth1 down');
     await waitFor('the problem', async () => (await listed()).includes('node-incomplete:n1'), SLOW);

@@ -89,10 +89,7 @@ async function decide(client: ApiClient, id: string): Promise<StopDecision> {
     (own.drain === null ? await drainObstacle(client, own, members) : null) ??
     (await quorumObstacle(client, own, members)) ??
     (isLast ? 'no other node can serve' : null);
-  if (obstacle === null) {
-    const stranded = await addressObstacle(client, id, others);
-    return stranded === null ? allow('the service continues without it') : refuse(stranded);
-  }
+  if (obstacle === null) return decideForAddresses(client, id, others);
   const missing = others.filter((member) => !isInService(member)).map((member) => member.id);
   if (missing.length > 0) return refuse(`${obstacle} (not in service: ${missing.join(', ')})`);
   const hasSpare = others.length > 1 && others.some(({ ready }) => ready);
@@ -101,8 +98,8 @@ async function decide(client: ApiClient, id: string): Promise<StopDecision> {
     : allow('the cluster has no spare node, so the service may pause until it is back');
 }
 
-/** Returns why no other node could serve one of the node's virtual addresses as well as it does, or null. */
-async function addressObstacle(client: ApiClient, id: string, others: readonly Member[]): Promise<string | null> {
+/** Refuses if no other node could serve one of the node's virtual addresses as well as it does. */
+async function decideForAddresses(client: ApiClient, id: string, others: readonly Member[]): Promise<StopDecision> {
   const steering = await client.get('GET /v1/steering').catch((error: unknown) => {
     // Version 0.1.0 lacks the route.
     if (error instanceof ApiError && error.status === 404) return null;
@@ -111,20 +108,40 @@ async function addressObstacle(client: ApiClient, id: string, others: readonly M
   const { addresses = [], nodes = [] } = steering ?? {};
   const own = nodes.find((node) => node.id === id);
   const standbys = nodes.filter((node) => others.some((member) => member.id === node.id && isInService(member)));
-  for (const { name, address, holders } of addresses) {
-    if (!holders.includes(id) || own?.can.includes(name) !== true) continue;
+  const held = addresses.filter(({ name, holders }) => holders.includes(id) && own?.can.includes(name) === true);
+  const visits = held.length === 0 ? [] : await visitStandbys(client, id);
+  const doubted: string[] = [];
+  for (const { name, address, mode } of held) {
+    const { reached = [], closed = [] } = visits.find((item) => item.name === name) ?? {};
     const whyNot = ({ id: other, can, reasons, unreachable, lackingCount = 0 }: SteeringNode): string | null => {
       if (!can.includes(name))
         return `${other}: ${reasons.find((text) => text.includes(name)) ?? reasons[0] ?? 'it is starting'}`;
-      if (unreachable?.includes(name) && !own.unreachable?.includes(name))
-        return `${other}: it cannot be reached there`;
-      return lackingCount > (own.lackingCount ?? 0) ? `${other}: it lacks files or sockets` : null;
+      if (closed.includes(other) || (unreachable?.includes(name) && !own?.unreachable?.includes(name)))
+        return `${other}: it cannot be reached there, so check its firewall`;
+      return lackingCount > (own?.lackingCount ?? 0) ? `${other}: it lacks files or sockets` : null;
     };
     const reasons = standbys.map(whyNot);
     if (!reasons.includes(null))
-      return `no other node can serve ${address}${reasons.length === 0 ? '' : ` (${reasons.slice(0, 3).join('; ')})`}`;
+      return refuse(
+        `no other node can serve ${address}${reasons.length === 0 ? '' : ` (${reasons.slice(0, 3).join('; ')})`}`,
+      );
+    // The other nodes serve an anycast address already.
+    if (mode !== 'anycast' && !standbys.some((node) => reached.includes(node.id) && whyNot(node) === null))
+      doubted.push(address);
   }
-  return null;
+  if (doubted.length === 0) return allow('the service continues without it');
+  const which = `${doubted.slice(0, 3).join(', ')}${doubted.length > 3 ? ' and more' : ''}`;
+  return allow(`the service continues without it if clients can reach ${which} on another node, which is not known`);
+}
+
+/** Versions up to 0.8.0 lack the route. A node that does not respond must still be allowed to stop. */
+async function visitStandbys(client: ApiClient, node: string) {
+  try {
+    return (await client.call('POST /v1/steering/standbys', { body: { node }, retryForMs: 0 })).body.items;
+  } catch (error) {
+    if (error instanceof ApiError) return [];
+    throw error;
+  }
 }
 
 /** Returns why the cluster would refuse to drain the node, or null. */

@@ -46,6 +46,7 @@ const OPERATORS = new Set([
   'get /v1/busiest',
   'post /v1/notifications/test',
   'post /v1/notifications/relay',
+  'post /v1/steering/standbys',
 ]);
 /** Reads that require the admin role. */
 const ADMIN_READS = new Set(['/v1/backup', '/v1/credentials', '/v1/ports', '/v1/tokens']);

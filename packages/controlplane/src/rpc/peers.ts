@@ -5,6 +5,7 @@
  * A peer is polled once a second, and counts as not ready if it does not respond. In a large cluster, only the leader
  * polls all the time. The other nodes poll a peer while they use the result, and then discard it.
  */
+import type { ConnectionOptions } from 'node:tls';
 import { isDeepStrictEqual } from 'node:util';
 import { parseHostPort } from '@flotilla/shared';
 import { alignedInterval, peerTlsOptions } from '@flotilla/shared/runtime';
@@ -80,6 +81,7 @@ export class Peers {
   readonly #others: PeerAddressBook;
   readonly #views = new Map<string, PeerView>();
   readonly #tls: () => NodeTls | null;
+  readonly #tlsOverrides: ConnectionOptions;
   readonly #connections = new Map<string, PeerConnection>();
   readonly #pollsAll: () => boolean;
   /** The remaining rounds of each peer that is polled on demand. */
@@ -90,7 +92,13 @@ export class Peers {
   readonly #inFlight = new Map<string, Promise<PeerView>>();
 
   /** `tls` returns null for plain HTTP. It is called for each request, because certificates can be renewed. */
-  constructor(others: PeerAddressBook, tls: () => NodeTls | null, pollsAll = (): boolean => true) {
+  constructor(
+    others: PeerAddressBook,
+    tls: () => NodeTls | null,
+    pollsAll = (): boolean => true,
+    tlsOverrides: ConnectionOptions = {},
+  ) {
+    this.#tlsOverrides = tlsOverrides;
     this.#pollsAll = pollsAll;
     this.#tls = tls;
     this.#others = others;
@@ -205,7 +213,7 @@ export class Peers {
       address,
       authority: api,
       path: '/ready?load=true',
-      tls: tls && peerTlsOptions(tls.ca, id),
+      tls: tls && { ...peerTlsOptions(tls.ca, id), ...this.#tlsOverrides },
       timeoutMs: PEER_POLL_TIMEOUT_MS,
     });
     this.#connections.set(id, { api, ca, connection });

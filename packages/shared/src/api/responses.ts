@@ -149,6 +149,9 @@ export const RESPONSES = {
   'GET /v1/steering/own': object({ items: array(OwnAddressSchema) }),
   'GET /v1/steering/short-lease': ShortLeaseSchema,
   'POST /v1/steering/check': SteeringCheckSchema,
+  'POST /v1/steering/standbys': object({
+    items: array(object({ name: string(), reached: array(string()), closed: array(string()) })),
+  }),
   'POST /v1/steering/leave': object({ node: string(), left: boolean() }),
   'GET /v1/leases': listOf(LeaseSchema),
   'POST /v1/leases/:name': object(leaseFields),

@@ -65,6 +65,25 @@ it.each([
 });
 
 it.each([
+  ['one is open', { reached: ['n3'], closed: ['n2'] }, true, /without it$/],
+  ['both are closed', { reached: [], closed: ['n2', 'n3'] }, false, /n2: it cannot be reached/],
+  ['only a drained one is open', { reached: ['n4'], closed: ['n2', 'n3'] }, false, /n3: it cannot be reached/],
+  ['all nodes admit only a CDN', { reached: [], closed: [] }, true, /10.0.0.100\/24 .* not known$/],
+  ['the holder cannot visit them', null, true, /not known$/],
+])('counts only the standbys that can be reached, if %s', async (_what, visit, expected, reason) => {
+  const addresses = [{ name: 'web', address: '10.0.0.100/24', holders: ['n1'] }];
+  const nodes = ['n1', 'n2', 'n3', 'n4'].map((id) => ({ id, can: ['web'], reasons: [] }));
+  const items = membersOf('up up up drained witness');
+  const server = await serve(({ url }, response) => {
+    if (url !== '/v1/steering/standbys') response.end(JSON.stringify({ live: true, items, addresses, nodes }));
+    else if (visit === null) response.writeHead(404).end(JSON.stringify({ error: { code: 'NOT_FOUND' } }));
+    else response.end(JSON.stringify({ items: [{ name: 'web', ...visit }] }));
+  });
+  const client = new ApiClient({ servers: parseServers(server), retryForMs: 0 });
+  expect(await mayStop(client, 'n1', 0)).toEqual({ mayStop: expected, reason: expect.stringMatching(reason) });
+});
+
+it.each([
   ['an unknown node', undefined, 64],
   ['a missing token', 'token', 69],
 ])('reports %s as neither a permission nor a refusal', { timeout: 60_000 }, async (_what, token, code) => {

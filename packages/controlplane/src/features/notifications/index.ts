@@ -111,6 +111,7 @@ function attach(member: Member, sender: Sender, api: ApiContext): MemberHooks {
         subject: host.nodeId,
       }),
     ],
+    close: () => outages.close(),
     async stop() {
       isStopping = true;
       const settled = Promise.all([courier.settled(), outages.courier.settled()]).then(() => outages.saved());

@@ -9,6 +9,8 @@ export const ENDED_AFTER_MS = 20_000;
 export const FLAPPING_MS = 300_000;
 /** Problems that begin or end within this time of each other share a message, and messages are this far apart. */
 export const TOGETHER_MS = 5_000;
+/** A machine that was off for this long may have been replaced. After a power cut, it is usually back sooner. */
+export const ABSENT_AFTER_MS = 3_600_000;
 /** A thread that did not run saw nothing, so a longer gap between two checks counts as this much. */
 export const STEP_MAX_MS = 2_000;
 

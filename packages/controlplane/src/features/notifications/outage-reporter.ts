@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { DATA_FILES, errorText } from '@flotilla/shared';
 import { logFailure } from '@flotilla/shared/runtime';
 import type { Member } from '../../node/member.ts';
+import { Peers } from '../../rpc/peers.ts';
 import { Courier } from './courier.ts';
 import { type Loss, type Outage, OutageTracker } from './outage.ts';
 import type { Sender } from './sender.ts';
@@ -21,16 +22,29 @@ export class OutageReporter {
   readonly courier: Courier;
   readonly #member: Member;
   readonly #onChange: (change: ProblemChange) => void;
+  readonly #nowMs: () => number;
   readonly #tracker = new OutageTracker();
   readonly #path: string;
   /** The last error of each webhook that keeps failing. */
   readonly #errors = new Map<string, string>();
   #outbox: readonly OutboxRow[] = [];
+  /**
+   * Polls the peers without verifying their certificates, while the quorum is lost. A machine that was removed before
+   * a rotation trusts none of them, and could otherwise not see that the cluster works. The polls carry no secret.
+   */
+  #unverified: Peers | null = null;
+  #hasWorked = false;
   #isLoaded = false;
   #saving = Promise.resolve();
 
-  constructor(member: Member, sender: Sender, onChange: (change: ProblemChange) => void) {
+  constructor(
+    member: Member,
+    sender: Sender,
+    onChange: (change: ProblemChange) => void,
+    nowMs = (): number => performance.now(),
+  ) {
     this.#member = member;
+    this.#nowMs = nowMs;
     this.#onChange = onChange;
     this.#path = join(member.options.settings.dataDir, DATA_FILES.outage);
     this.courier = new Courier({
@@ -38,7 +52,7 @@ export class OutageReporter {
       send: (webhook, message) => sender.send(member.host.state, webhook, message),
       report: (report) => this.#record(report),
       onError: (error) => logFailure(member.options.log, error, 'cannot report the lost quorum'),
-      nowMs: () => performance.now(),
+      nowMs,
     });
   }
 
@@ -64,17 +78,24 @@ export class OutageReporter {
     const member = this.#member;
     if (!this.#isLoaded || !member.opened) return;
     const isWorking = member.work.condition === 'working';
+    this.#hasWorked ||= isWorking;
+    if (isWorking) this.close();
     if (isWorking && !this.#tracker.isActive && this.#outbox.length === 0) return;
     const loss = isWorking ? null : this.#loss();
     // A node that does not work for another reason knows neither that the quorum is lost nor that it is back.
     const isKnown = isWorking || loss !== null;
-    const { change, message } = isKnown ? this.#tracker.step(loss, performance.now(), Date.now()) : {};
+    const { change, message } = isKnown ? this.#tracker.step(loss, this.#nowMs(), Date.now()) : {};
     const webhooks = configuredWebhooks(member.host.state).map(({ urlSecret }) => urlSecret);
     if (message !== undefined) this.#outbox = [...this.#outbox, { message, pending: webhooks }].slice(-QUEUE_MAX_COUNT);
     const isPruned = this.#prune(webhooks);
     if (change !== undefined || message !== undefined || isPruned) this.#save();
     if (change !== undefined) this.#onChange(change);
     this.courier.run(webhooks);
+  }
+
+  close(): void {
+    this.#unverified?.close();
+    this.#unverified = null;
   }
 
   #loss(): Loss | null {
@@ -85,13 +106,24 @@ export class OutageReporter {
     const problem = items.find(({ code, severity }) => code === 'no-quorum' && severity !== 'planned');
     if (problem === undefined) return null;
     const { nodeId, state } = member.host;
+    const unverified = (this.#unverified ??= new Peers(
+      () => member.peerApis(),
+      member.options.tls,
+      () => false,
+      { rejectUnauthorized: false },
+    ));
+    const viewOf = (id: string) => {
+      const view = member.peers.view(id);
+      return view.reachable || !unverified.view(id).current ? view : unverified.view(id);
+    };
     return {
       problem,
+      hasJustStarted: !this.#hasWorked,
       unheld: items.flatMap(({ code, severity, subject }) =>
         code === 'address-without-holder' && severity === 'critical' ? subject : [],
       ),
       self: { id: nodeId, appliedIndex: state.meta.index, logTimeMs: state.meta.logTimeMs },
-      peers: member.peerApis().map(({ id }) => [id, member.peers.view(id)]),
+      peers: member.peerApis().map(({ id }) => [id, viewOf(id)]),
     };
   }
 

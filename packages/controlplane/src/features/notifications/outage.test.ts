@@ -8,7 +8,12 @@ const DOWN = { reachable: false, current: false, appliedIndex: 0 };
 const survivor = (appliedIndex: number) => ({ reachable: true, current: false, appliedIndex });
 
 function lossOf(id: string, peers: Record<string, Loss['peers'][number][1]>, logTimeMs = 1_000_000): Loss {
-  return { problem: NO_QUORUM, self: { id, appliedIndex: 7, logTimeMs }, peers: Object.entries(peers) };
+  return {
+    problem: NO_QUORUM,
+    hasJustStarted: false,
+    self: { id, appliedIndex: 7, logTimeMs },
+    peers: Object.entries(peers),
+  };
 }
 
 let nowMs = 0;
@@ -38,6 +43,17 @@ it.each([
   expect(end?.change?.endedAt).toBeTypeOf('string');
   expect(end?.message?.ended[0]?.summary).toBe(summary);
   expect([more, tracker.isActive]).toEqual([[], false]);
+});
+
+it.each([
+  ['has started after a day', 'warning', {}],
+  ['has started after a power cut', 'critical', { absentMs: 600_000 }],
+  ['has started after a day, and finds a peer without a quorum', 'critical', { peer: survivor(7) }],
+  ['has had a quorum, whatever its clock says', 'critical', { hasJustStarted: false }],
+])('lets a node that %s report with the severity %s', (_name, severity, facts) => {
+  const { hasJustStarted, absentMs, peer } = { hasJustStarted: true, absentMs: 86_400_000, peer: DOWN, ...facts };
+  const loss = { ...lossOf('n1', { n2: peer, n3: DOWN }, nowMs - absentMs), hasJustStarted };
+  expect(run(new OutageTracker(), 60, loss)[0]?.message?.problems[0]?.severity).toBe(severity);
 });
 
 it('ignores elections, and a short return of the quorum', () => {

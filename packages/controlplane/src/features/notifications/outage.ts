@@ -5,13 +5,13 @@
  * |---|---|
  * | a peer that has a quorum | nothing, because the leader reports this node |
  * | peers without one | if it has the newest state among them, and in a tie the first name |
- * | no peer | always |
+ * | no peer | always, but only a warning if it has started after a long absence, in which it may have been removed |
  *
  * A minority cannot know whether the others have failed or it is cut off, so its message names both.
  */
 import type { Problem } from '@flotilla/shared';
 import type { PeerView } from '../../rpc/peers.ts';
-import { CRITICAL_AFTER_MS, ENDED_AFTER_MS, STEP_MAX_MS } from './limits.ts';
+import { ABSENT_AFTER_MS, CRITICAL_AFTER_MS, ENDED_AFTER_MS, STEP_MAX_MS } from './limits.ts';
 import { createMessage } from './state/outbox.ts';
 import type { Message, ProblemChange } from './state/tables.ts';
 import { plainProblem } from './text.ts';
@@ -28,6 +28,8 @@ export interface Loss {
   readonly problem: Problem;
   /** The virtual addresses that no node holds, as far as this one can see. */
   readonly unheld?: readonly string[];
+  /** True if this node has had no quorum since it started. */
+  readonly hasJustStarted: boolean;
   readonly self: { readonly id: string; readonly appliedIndex: number; readonly logTimeMs: number };
   readonly peers: readonly (readonly [id: string, view: Pick<PeerView, 'reachable' | 'current' | 'appliedIndex'>])[];
 }
@@ -63,12 +65,13 @@ export class OutageTracker {
     this.#reporterMs = isReporter(loss) ? this.#reporterMs + stepMs : 0;
     if (this.#lostMs < CRITICAL_AFTER_MS) return {};
     const isNew = this.outage === null;
+    const wasAbsent = loss.hasJustStarted && wallMs - loss.self.logTimeMs > ABSENT_AFTER_MS;
     // Log time stands still without a quorum, so the survivors derive the same id. Two outages are further apart.
     const id = `q${Math.floor(loss.self.logTimeMs / ENDED_AFTER_MS).toString(36)}`;
-    const outage = (this.outage ??= { id, problem: describe(loss), isAnnounced: false });
+    const outage = (this.outage ??= { id, problem: describe(loss, wasAbsent), isAnnounced: false });
     const change = isNew ? { change: { problem: outage.problem, endedAt: null } } : {};
     if (outage.isAnnounced || this.#reporterMs < CRITICAL_AFTER_MS) return change;
-    const problem = { ...describe(loss), since: outage.problem.since };
+    const problem = { ...describe(loss, wasAbsent), since: outage.problem.since };
     this.outage = { ...outage, problem, isAnnounced: true };
     return { ...change, message: createMessage(outage.id, wallMs, { problems: [problem] }) };
   }
@@ -94,7 +97,7 @@ function isReporter({ self, peers }: Loss): boolean {
 }
 
 /** Words the problem so that it claims only what this node can know. */
-function describe({ problem, unheld = [], self: { id }, peers }: Loss): Problem {
+function describe({ problem, unheld = [], self: { id }, peers }: Loss, wasAbsent: boolean): Problem {
   if (peers.some(([, { current }]) => current))
     return plainProblem({
       ...problem,
@@ -102,6 +105,13 @@ function describe({ problem, unheld = [], self: { id }, peers }: Loss): Problem 
       effect: `${id} applies no changes; the other nodes do.`,
     });
   const reached = peers.flatMap(([name, { reachable }]) => (reachable ? name : []));
+  if (wasAbsent && peers.length > 0 && reached.length === 0)
+    return plainProblem({
+      ...problem,
+      severity: 'warning',
+      summary: `${id} has started after a long absence, and reaches no other node: they are down, or it is cut off or was removed.`,
+      effect: `If ${id} was removed, stop it and delete its data directory. Otherwise the cluster may be down.`,
+    });
   const addresses = `${unheld[0]}${unheld.length > 1 ? ` and ${unheld.length - 1} more addresses` : ''}`;
   const harm = (doubt: string): string =>
     unheld.length === 0 ? '' : `Clients cannot connect to ${addresses}${doubt}. `;

@@ -21,8 +21,8 @@ export class Avoidance {
     return Array.from(this.#marks.values(), ({ path }) => path);
   }
 
-  add(path: Path): void {
-    this.#marks.getOrInsert(path.name, { path, hasFailed: false, checkMs: 0 });
+  add(path: Path, hasFailed = false): void {
+    this.#marks.getOrInsert(path.name, { path, hasFailed, checkMs: 0 });
   }
 
   remove(isObsolete: (path: Path) => boolean): void {
@@ -36,9 +36,9 @@ export class Avoidance {
     return due.map(({ path }) => path);
   }
 
-  noteCheck({ name }: Path, isOpen: boolean): void {
+  noteCheck({ name, key }: Path, isOpen: boolean): void {
     const mark = this.#marks.get(name);
-    if (mark === undefined) return;
+    if (mark?.path.key !== key) return;
     if (isOpen && mark.hasFailed) this.#marks.delete(name);
     mark.hasFailed ||= !isOpen;
   }

@@ -1,21 +1,23 @@
 /**
- * Judges the visits to the addresses that this node holds. Pure: the time is a parameter.
+ * Judges the visits to the addresses that this node holds. Pure: the times are parameters.
  *
- * | all visitors fail, and real clients | the path is |
+ * | all visitors fail at a port, and real clients | the port is |
  * |---|---|
- * | open new connections | fine, because a firewall admits only them |
- * | are served only on existing connections | unreachable |
+ * | open new connections to it | fine, like the other ports of the address, because a firewall admits only them |
+ * | are served only on existing connections, or at another port | unreachable |
  * | do not arrive for half a minute | unreachable, and dead |
  *
  * It stays unreachable until a visitor or a new client gets through.
  */
-import { type Arrival, formatHostPort, type ProblemSeverity } from '@flotilla/shared';
+import type { Arrival, ProblemSeverity } from '@flotilla/shared';
 import type { Path } from './targets.ts';
 import type { Verdict } from './visitor.ts';
 
 /** Several visits fail in this time. It is longer than the move of an address, and than the restart of a proxy thread. */
 const UNREACHABLE_AFTER_MS = 8_000;
 const DEAD_AFTER_MS = 30_000;
+/** After a repair, a client may arrive before the visitors do. They follow within this time. */
+const ADMITTED_AFTER_MS = 5_000;
 
 interface Watch {
   path: Path;
@@ -23,13 +25,16 @@ interface Watch {
   readonly verdicts: Map<string, Verdict>;
   /** Since when all visitors have failed, and since when no client has arrived either. Null until then. */
   failingSinceMs: number | null;
+  /** Infinity once a new client has arrived at another port, so that a quiet hour does not make this one dead. */
   silentSinceMs: number | null;
+  /** When a new client got through although a visitor had failed. */
+  admittedMs: number | null;
   isUnreachable: boolean;
   isDead: boolean;
 }
 
 export interface HolderOptions {
-  /** Tells all visitors to check the path now, or that real clients reach it. */
+  /** Tells all visitors, including this node, to check the path now, or that real clients reach it. */
   readonly tell: (type: 'visit' | 'forget', key: string) => void;
   readonly onReached: (path: Path) => void;
   /** The severity with which the cluster has recorded the path as unreachable. */
@@ -65,6 +70,7 @@ export class Holder {
       verdicts: new Map(),
       failingSinceMs: null,
       silentSinceMs: null,
+      admittedMs: null,
       isUnreachable: this.#options.recorded(path.key) !== undefined,
       isDead: this.#options.recorded(path.key) === 'critical',
     });
@@ -76,7 +82,8 @@ export class Holder {
   noteVerdict(visitor: string, key: string, verdict: Verdict): void {
     const watch = this.#watches.get(key);
     if (watch === undefined) return;
-    if (verdict === 'failed' && !hasVerdict(watch, 'failed')) this.#options.tell('visit', key);
+    if (verdict === 'failed' && !hasVerdict(watch, 'failed'))
+      for (const { path } of this.#at(watch.path.ip)) this.#options.tell('visit', path.key);
     watch.verdicts.set(visitor, verdict);
     if (verdict === 'reached') this.#reached(watch);
   }
@@ -85,25 +92,46 @@ export class Holder {
     for (const { verdicts } of this.#watches.values()) verdicts.delete(visitor);
   }
 
-  noteArrival({ ip, port, isNewConnection }: Arrival): void {
-    const watch = this.#watches.get(formatHostPort({ host: ip, port }));
-    if (watch === undefined) return;
-    watch.silentSinceMs = null;
-    watch.isDead = false;
-    // A firewall that drops all new connections still lets the existing ones work.
-    if (!isNewConnection) return;
-    this.#reached(watch);
-    this.#options.tell('forget', watch.path.key);
+  noteArrival({ ip, port, isNewConnection }: Arrival, nowMs: number): void {
+    for (const watch of this.#at(ip)) {
+      const isOwn = watch.path.port === port;
+      // Port 80 often only redirects to a TLS port, so its clients are not served without that.
+      if (!isOwn && watch.path.isSecure) continue;
+      watch.silentSinceMs = Math.max(watch.silentSinceMs ?? 0, isNewConnection && !isOwn ? Infinity : nowMs);
+      watch.isDead = false;
+      // A firewall that drops all new connections still lets the existing ones work.
+      if (!isNewConnection || !isOwn) continue;
+      this.#reached(watch);
+      watch.admittedMs ??= nowMs;
+    }
   }
 
   /** Must be called about twice a second. */
   judge(nowMs: number): void {
+    for (const watch of this.#watches.values()) {
+      if (!hasVerdict(watch, 'failed')) watch.admittedMs = null;
+      else if (watch.admittedMs !== null) this.#excuse(watch, nowMs - watch.admittedMs >= ADMITTED_AFTER_MS);
+    }
     for (const watch of this.#watches.values()) {
       const haveAllFailed = hasVerdict(watch, 'failed') && !hasVerdict(watch, 'reached');
       watch.silentSinceMs = haveAllFailed ? (watch.silentSinceMs ?? nowMs) : null;
       watch.failingSinceMs = haveAllFailed ? (watch.failingSinceMs ?? nowMs) : null;
       watch.isUnreachable ||= nowMs - (watch.failingSinceMs ?? nowMs) >= UNREACHABLE_AFTER_MS;
       watch.isDead ||= nowMs - (watch.silentSinceMs ?? nowMs) >= DEAD_AFTER_MS;
+    }
+  }
+
+  #at(ip: string): Watch[] {
+    return [...this.#watches.values()].filter(({ path }) => path.ip === ip);
+  }
+
+  /** A firewall that admits clients but no node explains the failed visits to all ports of the address. */
+  #excuse(admitted: Watch, isCertain: boolean): void {
+    for (const watch of hasVerdict(admitted, 'reached') ? [admitted] : this.#at(admitted.path.ip)) {
+      watch.failingSinceMs = null;
+      if (!isCertain) continue;
+      this.#reached(watch);
+      this.#options.tell('forget', watch.path.key);
     }
   }
 

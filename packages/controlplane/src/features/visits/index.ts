@@ -3,13 +3,48 @@
  * firewall or the network keeps clients away. No backend gets a request. The holder of an address judges the results.
  * @dependsOn locks, notifications, steering
  */
+import type { ApiResponse } from '@flotilla/shared';
+import { closed } from '@flotilla/shared/schema';
+import Type from 'typebox';
+import { callerOf, idParameter, NoQuery } from '../../api/exchange.ts';
+import { addRoute } from '../../api/route.ts';
 import type { Feature } from '../../node/feature.ts';
 import { Visits } from './visits.ts';
 
+const STANDBYS_TIMEOUT_MS = 6_000;
+const STANDBYS_SCHEMA = {
+  tags: ['steering'],
+  summary:
+    "Internal: visit the standbys of a node's virtual addresses, and make those with a closed port the last choice",
+  querystring: NoQuery,
+  body: closed({ node: Type.Optional(idParameter) }),
+};
+
 export const visits: Feature = (node) => {
   let attached: Visits | undefined;
-  node.publisher.subscribe({ onArrival: (arrival) => attached?.holder.noteArrival(arrival) });
+  node.publisher.subscribe({ onArrival: (arrival) => attached?.holder.noteArrival(arrival, performance.now()) });
   return {
+    routes: (app) =>
+      addRoute(
+        app,
+        'POST /v1/steering/standbys',
+        { config: { role: 'operator' }, schema: STANDBYS_SCHEMA },
+        async (request) => {
+          const body = request.body as { node?: string };
+          if (body.node === undefined || body.node === node.api.nodeId)
+            return { items: (await attached?.checkStandbys()) ?? [] };
+          const call = {
+            path: '/v1/steering/standbys',
+            caller: callerOf(request),
+            body,
+            timeoutMs: STANDBYS_TIMEOUT_MS,
+          };
+          return (await node.api.callMember(body.node, {
+            ...call,
+            method: 'POST',
+          })) as ApiResponse<'POST /v1/steering/standbys'>;
+        },
+      ),
     attach(member) {
       const created = (attached = new Visits(node, member));
       return {

@@ -18,6 +18,7 @@ export interface Path {
   readonly listener: string;
   /** False if the listener accepts only on certain addresses, and so not on a node's own. */
   readonly isOnAllAddresses: boolean;
+  readonly isSecure: boolean;
 }
 
 export class Targets {
@@ -49,9 +50,9 @@ export class Targets {
       .filter(canBeVisited)
       .toSorted((a, b) => a.port - b.port)
       .slice(0, PORTS_MAX_COUNT)
-      .map(({ name: listener, port, addresses }) => {
+      .map(({ name: listener, port, addresses, tls }) => {
         const key = formatHostPort({ host: ip, port });
-        return { key, name, ip, port, listener, isOnAllAddresses: addresses.length === 0 };
+        return { key, name, ip, port, listener, isOnAllAddresses: addresses.length === 0, isSecure: tls !== null };
       });
   }
 

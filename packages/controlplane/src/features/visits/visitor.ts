@@ -72,10 +72,10 @@ export class Visitor {
     if (track?.verdict === 'reached' && track.dueMs < Infinity) track.dueMs = 0;
   }
 
-  /** Real clients have reached the path although this node cannot, so a firewall now admits only them. */
+  /** A firewall now admits only real clients. The holder forgets too, because it visits once the address has moved. */
   forget(key: string): void {
     const track = this.#tracks.get(key);
-    if (track?.verdict !== 'failed') return;
+    if (track === undefined || track.verdict === 'reached') return;
     track.hasWorked = false;
     this.#setVerdict(track, 'unknown');
   }

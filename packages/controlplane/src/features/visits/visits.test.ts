@@ -24,11 +24,15 @@ const PATH: Path = {
   port: 80,
   listener: 'web',
   isOnAllAddresses: true,
+  isSecure: false,
 };
+const SECURE: Path = { ...PATH, key: '10.0.0.100:443', port: 443, isSecure: true };
 
 /** The holder n1, and the visitors n2 and n3. */
 class Network {
   results: Record<string, VisitResult> = { n2: 'reached', n3: 'reached' };
+  /** Ports that all visitors reach, whatever `results` says. */
+  openPorts: number[] = [];
   visitsCount = 0;
   nowMs = 0;
   readonly holder: Holder;
@@ -42,7 +46,10 @@ class Network {
       recorded: () => (isRecorded ? 'critical' : undefined),
     });
     this.#visitors = ['n2', 'n3'].map((id) => {
-      const visit = () => Promise.resolve((this.visitsCount++, this.results[id] ?? 'silent'));
+      const visit = (_ip: string, port: number): Promise<VisitResult> => {
+        this.visitsCount++;
+        return Promise.resolve(this.openPorts.includes(port) ? 'reached' : (this.results[id] ?? 'silent'));
+      };
       const onVerdict = this.#reporterOf(id);
       return new Visitor({ visit, onVerdict, hasWorkedBefore: () => isRecorded, nowMs: () => this.nowMs });
     });
@@ -55,20 +62,20 @@ class Network {
   }
 
   /** Returns whether the path is unreachable afterwards. */
-  async wait(seconds: number, arrival?: { isNewConnection: boolean }): Promise<boolean> {
+  async wait(seconds: number, arrival?: { isNewConnection: boolean; port?: number }): Promise<boolean> {
     for (let round = 0; round < 2 * seconds; round++) {
       this.nowMs += 500;
       for (const visitor of this.#visitors) visitor.run(() => true);
       await nextTurn();
-      if (arrival && this.holder.doubtedIps.length > 0) this.holder.noteArrival({ ...PATH, ...arrival });
+      if (arrival && this.holder.doubtedIps.length > 0) this.holder.noteArrival({ ...PATH, ...arrival }, this.nowMs);
       this.holder.judge(this.nowMs);
     }
     return this.holder.unreachable.length > 0;
   }
 }
 
-async function closedAfterWorking(results: Network['results'] = {}): Promise<Network> {
-  const network = new Network();
+async function closedAfterWorking(results: Network['results'] = {}, paths = [PATH]): Promise<Network> {
+  const network = new Network(paths);
   expect(await network.wait(30)).toBe(false);
   network.results = results;
   return network;
@@ -99,6 +106,40 @@ it('reports nothing on a path that has never worked, and rarely tries it', async
 it('stays quiet after a firewall has begun to admit only a CDN, also when its clients pause', async () => {
   const network = await closedAfterWorking();
   expect([await network.wait(30, { isNewConnection: true }), await network.wait(600)]).toEqual([false, false]);
+});
+
+it('never doubts the port that a CDN does not use, also when the CDN pauses', async () => {
+  const network = await closedAfterWorking({}, [PATH, SECURE]);
+  for (let second = 0; second < 40; second++)
+    expect(await network.wait(1, { isNewConnection: true, port: 443 })).toBe(false);
+  expect(await network.wait(600)).toBe(false);
+});
+
+it('ends the problems of all ports with the first connection of a CDN that was quiet', async () => {
+  const network = await closedAfterWorking({}, [PATH, SECURE]);
+  expect(await network.wait(60)).toBe(true);
+  await network.wait(0.5, { isNewConnection: true, port: 443 });
+  expect([await network.wait(10), await network.wait(600)]).toEqual([false, false]);
+});
+
+it.each([
+  [PATH, SECURE, false],
+  [SECURE, PATH, true],
+])('reports a closed port beside an open one, as dead only if it has TLS (%#)', async (closed, { port }, isDead) => {
+  const network = await closedAfterWorking({}, [PATH, SECURE]);
+  network.openPorts = [port];
+  await network.wait(30, { isNewConnection: true, port });
+  await network.wait(600);
+  expect([network.holder.unreachable, network.holder.isDead(closed.key)]).toEqual([[closed], isDead]);
+});
+
+it('keeps reporting one port if a client is the first to find the other repaired', async () => {
+  const network = await closedAfterWorking({}, [PATH, SECURE]);
+  await network.wait(60);
+  await network.wait(1, { isNewConnection: true, port: 80 });
+  network.openPorts = [80];
+  await network.wait(60);
+  expect(network.holder.unreachable).toEqual([SECURE]);
 });
 
 it('takes a path for unreachable although existing connections are served, and for dead once they have ended', async () => {

@@ -1,4 +1,5 @@
 /** Connects this node's visitor and holder to those of the other nodes, and gives an unreachable address away. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { LEVEL_OF, parseHostPort, type ProblemCode, problemId } from '@flotilla/shared';
 import { virtualIp } from '@flotilla/shared/schema';
 import type { NodeServices } from '../../node/feature.ts';
@@ -22,12 +23,21 @@ const MOVES_MAX_COUNT = 32;
 const MOVE_RETRY_MS = 10_000;
 /** A standby that is unreachable too has reported that within this time, so that the address does not go there. */
 const AVOID_DELAY_MS = 1_500;
+/** Longer than a visit. */
+const CHECK_TIMEOUT_MS = 2_500;
 
 type Message =
   | { readonly type: 'verdict'; readonly key: string; readonly verdict: Verdict }
   | { readonly type: 'visit' | 'forget' | 'repeat'; readonly key: string }
   | { readonly type: 'avoid' | 'check'; readonly path: Path }
   | { readonly type: 'checked'; readonly path: Path; readonly isOpen: boolean };
+
+/** The standbys that are in neither list could not be judged. */
+interface Standbys {
+  readonly name: string;
+  readonly reached: string[];
+  readonly closed: string[];
+}
 
 export class Visits {
   readonly targets = new Targets();
@@ -40,6 +50,8 @@ export class Visits {
   readonly #worked: WorkedPaths;
   readonly #hosts: HostVisits;
   readonly #avoidance = new Avoidance();
+  /** The visits to this node's own address for which it has asked a peer, by port. */
+  readonly #checks = new Map<number, PromiseWithResolvers<boolean | null>>();
   #paths: readonly HeldPath[] = [];
   #pathsKey = '';
   #watchedIps = '';
@@ -60,7 +72,10 @@ export class Visits {
       nowMs,
     });
     this.holder = new Holder({
-      tell: (type, key) => this.#broadcast({ type, key }),
+      tell: (type, key) => {
+        if (type === 'forget') this.#visitor.forget(key);
+        this.#broadcast({ type, key });
+      },
       onReached: ({ key }) => this.#avoidance.remove((path) => path.key === key),
       recorded: severityOf,
     });
@@ -109,9 +124,7 @@ export class Visits {
     }
     // A drain is how an operator says that the node has been repaired.
     this.#avoidance.remove(({ key }) => state.drains.has(nodeId) || !this.#paths.some((path) => path.key === key));
-    const [peer] = this.#linked;
-    if (peer !== undefined)
-      for (const path of this.#avoidance.takeDue(performance.now())) this.#channel.send(peer, { type: 'check', path });
+    for (const path of this.#avoidance.takeDue(performance.now())) void this.#isOpenHere(path);
     this.#member.service('steering').handicaps.unreachable = this.#avoidance.paths.map(({ name }) => name);
   }
 
@@ -135,6 +148,13 @@ export class Visits {
     const summary = `Other nodes could not connect to ${avoided} on ${nodeId}. Check its firewall; if this stays after the repair, drain and undrain the node`;
     const ofNode: Finding[] = avoided === '' ? [] : [{ code: 'node-unreachable', subject: nodeId, summary }];
     return [...unreachable, ...ofNode, ...this.#hosts.findings()];
+  }
+
+  /** Checks the standbys of the addresses that this node holds. */
+  checkStandbys(): Promise<Standbys[]> {
+    const own = this.#paths.filter(({ holder }) => holder === this.#member.host.nodeId);
+    const addresses = [...Map.groupBy(own, ({ name }) => name)].slice(0, MOVES_MAX_COUNT);
+    return Promise.all(addresses.map(([name, paths]) => this.#standbysFor(name, paths)));
   }
 
   close(): void {
@@ -184,16 +204,45 @@ export class Visits {
   }
 
   async #giveAway(path: Path): Promise<void> {
-    const { host } = this.#member;
-    const standbys = standbysOf(host.state, path.name, host.nodeId).slice(0, STANDBYS_MAX_COUNT);
-    const areOpen = await Promise.all(standbys.map((id) => this.#isOpenAt(id, path)));
-    if (!areOpen.includes(true)) return;
-    const closed = standbys.filter((_, at) => areOpen[at] !== true);
-    for (const id of closed) this.#channel.send(id, { type: 'avoid', path });
-    const avoid = (): void => {
-      if (this.holder.unreachable.some(({ key }) => key === path.key)) this.#avoidance.add(path);
+    const { reached } = await this.#standbysFor(path.name, [path]);
+    if (reached.length > 0 && this.holder.unreachable.some(({ key }) => key === path.key)) this.#avoidance.add(path);
+  }
+
+  /**
+   * A firewall may admit only a CDN, or only the virtual address. So a port counts as closed on a standby only if it is
+   * open on another node. Such a standby becomes the last choice, if there is a better one.
+   */
+  async #standbysFor(name: string, paths: readonly Path[]): Promise<Standbys> {
+    const { state, nodeId } = this.#member.host;
+    const ids = standbysOf(state, name, nodeId).slice(0, STANDBYS_MAX_COUNT);
+    const [reached, closed] = [new Set(ids), new Map<string, Path>()];
+    const check = async (path: Path): Promise<void> => {
+      const isOpenHere = this.#isOpenHere(path);
+      const areOpen = await Promise.all(ids.map((id) => this.#isOpenAt(id, path)));
+      const isTelling = areOpen.includes(true) || (await isOpenHere) === true;
+      for (const id of ids.filter((_, at) => areOpen[at] !== true)) {
+        reached.delete(id);
+        if (isTelling) closed.set(id, path);
+      }
     };
-    setTimeout(avoid, closed.length > 0 ? AVOID_DELAY_MS : 0).unref();
+    await Promise.all(paths.map(check));
+    if (closed.size > 0 && closed.size < ids.length) {
+      for (const [id, path] of closed) this.#channel.send(id, { type: 'avoid', path });
+      await sleep(AVOID_DELAY_MS, undefined, { ref: false });
+    }
+    return { name, reached: [...reached], closed: [...closed.keys()] };
+  }
+
+  /** Has a peer visit the port at this node's own address. Returns null if none responds. */
+  #isOpenHere(path: Path): Promise<boolean | null> {
+    const [peer = ''] = this.#linked;
+    this.#channel.send(peer, { type: 'check', path });
+    const { promise, resolve } = this.#checks.getOrInsertComputed(path.port, () => Promise.withResolvers());
+    const timer = setTimeout(resolve, CHECK_TIMEOUT_MS, null).unref();
+    return promise.finally(() => {
+      clearTimeout(timer);
+      this.#checks.delete(path.port);
+    });
   }
 
   /** Visits the port at a node's own address. If the listener is not there, a refusal shows that no firewall drops it. */
@@ -218,12 +267,13 @@ export class Visits {
       case 'repeat':
         return this.#visitor.repeatFor(peer);
       case 'avoid':
-        return this.#avoidance.add(message.path);
+        return this.#avoidance.add(message.path, true);
       case 'check': {
         const reply = (isOpen: boolean) => this.#channel.send(peer, { type: 'checked', path: message.path, isOpen });
         return void this.#isOpenAt(peer, message.path).then(reply);
       }
       case 'checked':
+        this.#checks.get(message.path.port)?.resolve(message.isOpen);
         return this.#avoidance.noteCheck(message.path, message.isOpen);
     }
   }
