@@ -2,6 +2,8 @@
 import { hostOf, type Spec } from './app-file.ts';
 import { pass } from './clock.ts';
 import { Broken, type Site, succeeded } from './site.ts';
+import type { Crowd } from './story.ts';
+import type { Visitors } from './visitors.ts';
 
 /** How long visitors use a state before the next command. */
 export const DWELL_MS = 2_000;
@@ -25,10 +27,10 @@ export async function create(site: Site): Promise<void> {
   await Promise.all([...site.servers, site.loginServer].map((server) => server.start()));
   // Until `apply` has returned, the app may lack its certificate or a checked backend.
   site.allow({ isDeleted: false, isClosed: false, isSound: false, serial: await site.issue() });
-  site.hasVisitors = false;
+  site.crowd = 'nobody';
   await site.runPipeline();
   await site.confirm('truthful', company.isDisturbed ? RECOVERY_MS : SPREAD_MS);
-  Object.assign(site, { hasVisitors: true, unsoundMs });
+  Object.assign(site, { crowd: 'everybody', unsoundMs });
   if (site.guest?.intent.isDeleted === true) await create(site.guest);
 }
 
@@ -75,7 +77,12 @@ export async function editAndUndo(site: Site, [change = '', way = '']: readonly 
 }
 
 /** Applies a file that cannot work, and returns whether the command has reported a success. */
-export async function mistake(site: Site, [kind, guard, way = '']: readonly string[]): Promise<boolean> {
+export async function mistake(
+  site: Site,
+  [kind, guard, way = '', crowd]: readonly string[],
+  visitors: Visitors,
+): Promise<boolean> {
+  await visitors.welcome(crowd as Crowd);
   const previous = site.spec;
   const { withWrongKey } = site.company.services;
   const needsKey = kind === 'dns-key' && previous.certificate === 'ordered' && previous.subdomains !== 'wildcard';
@@ -88,8 +95,10 @@ export async function mistake(site: Site, [kind, guard, way = '']: readonly stri
       : `${wrong.address} ${kind === 'tls' ? 'responds with 400, because it wants TLS' : 'is closed'}`,
   );
   const spec: Spec = {
-    ...edited(site, 'label'),
+    // A new label is a change of the filters, after which a cache may rightly drop what the fans read.
+    ...(crowd === 'fans' ? previous : edited(site, 'label')),
     ...(needsKey ? { subdomains: 'wildcard' } : { discovery: 'none', backends: [wrong.address] }),
+    ...(kind === 'unchecked port' && { check: 'none' }),
   };
   site.allow({ spec, isSound: false });
   const options = guard === 'guarded' ? ['--guard', '15s', '--require-healthy'] : [];
@@ -98,6 +107,7 @@ export async function mistake(site: Site, [kind, guard, way = '']: readonly stri
   const failure = claimsSuccess ? await site.inspect({ ...site.intent, isSound: true }) : null;
   if (failure !== null)
     throw new Broken('truthful', `apply says ${guard === 'guarded' ? 'healthy' : 'Serving'}, but ${failure}`);
+  site.crowd = 'everybody';
   await pass(DWELL_MS);
   // A guard may have undone the change already, and a rollback would then bring it back.
   await undo(site, previous, guard === 'guarded' ? 'revert' : way, RECOVERY_MS);

@@ -3,17 +3,20 @@ import { pass } from './clock.ts';
 import { DWELL_MS, RECOVERY_MS } from './file-steps.ts';
 import type { Problem } from './services.ts';
 import { Broken, type Site } from './site.ts';
+import type { Crowd } from './story.ts';
 import type { Visitors } from './visitors.ts';
 
 /** The manual promises a minute. */
 const ANNOUNCED_WITHIN_MS = 100_000;
-/** A problem that has gone is ended after at most 40 s. */
-const ABANDONED_MS = 50_000;
+/** How long the step waits for a critical message that no rule demands. */
+const ESCALATION_MS = 45_000;
+/** The pager may take a while to believe in a recovery, and then up to 40 s to say so. */
+const ABANDONED_MS = 80_000;
 /** A fault may still be announced this long after its repair. */
 const LATE_MESSAGE_MS = 90_000;
-const [CART_OUTAGE_MS, NIGHT_MS, LAST_CERTIFICATE_MS, DEAD_SERVER_MS] = [20_000, 65_000, 8_000, 12_000];
+const [CART_OUTAGE_MS, NIGHT_MS, LAST_CERTIFICATE_MS, DEAD_SERVER_MS] = [20_000, 60_000, 8_000, 12_000];
 const [SURGE_MS, SURGE_VISIT_EVERY_MS] = [60_000, 36];
-/** If this share of the requests of many clients fails, a warning is not enough. */
+/** If this share of the requests fails, a warning is not enough. */
 const TOTAL_RATIO = 0.95;
 
 const isCritical = ({ severity }: Problem): boolean => severity === 'critical';
@@ -28,7 +31,7 @@ export function notify(site: Site, problems: readonly Problem[], ended: readonly
   }
   for (const problem of problems) {
     site.note(`the pager says ${problem.severity} ${keyOf(problem)}: ${problem.summary}`);
-    const isNew = !site.problems.has(keyOf(problem));
+    const isNew = site.problems.get(keyOf(problem))?.severity !== 'critical';
     site.problems.set(keyOf(problem), problem);
     const hasFault = !site.intent.isSound || performance.now() - site.unsoundMs < LATE_MESSAGE_MS;
     if (isNew && isCritical(problem) && !hasFault)
@@ -67,17 +70,35 @@ async function repairServers(site: Site, kind: string): Promise<void> {
   for (const server of site.servers) await Object.assign(server, { flaw: 'sound' }).start();
 }
 
+/** Whoever still visits, and whatever they get, nothing that is critical may end before the repair. */
+async function abandon(site: Site, crowd: Crowd, earlier: ReadonlySet<string>, startMs: number): Promise<void> {
+  await site.pass(startMs + ESCALATION_MS - performance.now(), () => hasCritical(site));
+  const failing = site.problems.values().filter(isCritical).map(keyOf).toArray();
+  if (failing.length === 0 || failing.some((key) => earlier.has(key))) return;
+  site.note(`the visitors leave, except for: ${crowd}`);
+  site.crowd = crowd;
+  const ended = (): string | undefined => failing.find((key) => !site.problems.has(key));
+  await site.pass(ABANDONED_MS, () => ended() !== undefined);
+  if (ended() !== undefined) throw new Broken('truthful', `${ended()} has ENDED, although nothing was repaired`);
+}
+
 /** Returns whether the outage has gone unannounced. */
-export async function outage(site: Site, [drawn = '', visitors]: readonly string[]): Promise<boolean> {
+export async function outage(
+  site: Site,
+  [drawn = '', staying, first]: readonly string[],
+  visitors: Visitors,
+): Promise<boolean> {
+  const startMs = performance.now();
   const kind = drawn === 'certificate' && site.spec.certificate !== 'uploaded' ? 'errors' : drawn;
+  // The other crowds would hardly meet a broken cart.
+  await visitors.welcome(kind === 'cart' && first !== 'everybody' ? 'buyers' : (first as Crowd));
   // An earlier fault's problems may still be ended.
   const earlier = new Set(site.problems.keys());
   site.allow({ isSound: false });
   await breakServers(site, kind);
   site.application.harmedCount = 0;
   const failedRatio = watchFailures(site);
-  const isTotal = (): boolean => site.spec.audience !== 'office' && failedRatio() >= TOTAL_RATIO;
-  const isAnnounced = (): boolean => (isTotal() ? hasCritical(site) : site.problems.size > 0);
+  const isAnnounced = (): boolean => (failedRatio() >= TOTAL_RATIO ? hasCritical(site) : site.problems.size > 0);
   // The manual lists one broken page among the things that the cluster may not notice.
   const wasAnnounced = await (kind === 'cart'
     ? site.pass(CART_OUTAGE_MS, isAnnounced)
@@ -90,19 +111,9 @@ export async function outage(site: Site, [drawn = '', visitors]: readonly string
       `the outage is not announced: ${Math.round(100 * failedRatio())} % of the requests fail, and the pager lists ${listed}`,
     );
   }
-  const failing = site.problems.values().filter(isCritical).map(keyOf).toArray();
-  if (visitors === 'visitors leave' && failing.length > 0 && !failing.some((key) => earlier.has(key))) {
-    site.note('the visitors leave');
-    site.hasVisitors = false;
-    const hasEnded = await site.pass(ABANDONED_MS, () => failing.some((key) => !site.problems.has(key)));
-    if (hasEnded)
-      throw new Broken(
-        'truthful',
-        `${failing.find((key) => !site.problems.has(key))} has ENDED, although nothing was repaired`,
-      );
-  }
+  if (staying !== 'everybody') await abandon(site, staying as Crowd, earlier, startMs);
   await repairServers(site, kind);
-  site.hasVisitors = true;
+  site.crowd = 'everybody';
   await pass(DWELL_MS);
   await site.confirm('served', RECOVERY_MS);
   return !wasAnnounced && kind !== 'cart';
@@ -123,11 +134,16 @@ export async function loseServer(site: Site): Promise<void> {
   await site.confirm('served');
 }
 
-export async function night(site: Site): Promise<void> {
-  site.note(`only the ${site.spec.robots} visits`);
-  site.hasVisitors = false;
+export async function night(site: Site, [robot]: readonly string[]): Promise<void> {
+  const startMs = performance.now();
+  site.note(`only a ${robot} visits`);
+  site.crowd = robot as Crowd;
   await site.pass(NIGHT_MS);
-  site.hasVisitors = true;
+  // The night outlasts any work on the nodes. If all of them have restarted, they get a whole night too.
+  await site.until(2 * NIGHT_MS, () => !site.company.isDisturbed);
+  const startsMs = [...site.company.serving.values()];
+  if (startsMs.every((atMs) => atMs > startMs)) await site.pass(Math.max(...startsMs) + NIGHT_MS - performance.now());
+  site.crowd = 'everybody';
   await site.confirm('served');
 }
 

@@ -186,6 +186,7 @@ export class Server {
       return send(200, { ...fields, 'set-cookie': `csrf=${secret}` }, this.#page(path, null, secret));
     }
     if (['/ready', '/cart', '/order', '/sale', '/admin'].includes(path)) return send(200, {});
+    if (path.startsWith('/wiki/')) return send(200, {});
     if (path.startsWith('/cgi-bin/')) return send(500, {});
     // As in most frameworks, the front controller starts a session before it finds that there is no such page.
     send(404, user === null ? { 'set-cookie': `session=${secret}; Path=/` } : {});

@@ -9,7 +9,7 @@ import { visitorAddress } from './network.ts';
 import { complaint, type Intent, type Rule } from './rules.ts';
 import { Application, Server } from './servers.ts';
 import { DNS_TTL_SECONDS, type Problem } from './services.ts';
-import type { Features } from './story.ts';
+import type { Crowd, Features } from './story.ts';
 
 const [PATIENCE_MS, PATIENCE_IN_OUTAGE_MS] = [30_000, 6_000];
 const CALM = { isSound: true, movesSessions: false, isCutover: false };
@@ -49,7 +49,7 @@ export class Site implements Person {
   token: string | null = null;
   tokenName: string | null = null;
   isBroken = false;
-  hasVisitors = true;
+  crowd: Crowd = 'everybody';
   /** Whatever the rules excuse, these count what people have got. */
   readonly tally = { all: 0, failed: 0 };
   /** The problems that the pager has announced, and not yet ended. */

@@ -28,14 +28,22 @@ export const SIMPLEST = Object.fromEntries(
   Object.entries(FEATURES).map(([name, [first]]) => [name, first]),
 ) as Features;
 
+/** Who visits a site. `everybody` is what its features say, and a step may send one of the others instead. */
+export type Crowd = 'everybody' | 'nobody' | People | Exclude<Features['robots'], 'none'>;
+/** Fans read the popular pages, and window shoppers sometimes open the cart too. Colleagues share one address, and read a wiki. */
+export type People = 'fans' | 'window shoppers' | 'buyers' | 'colleagues';
+
 interface StepKind {
   /** About how long the step takes. */
   readonly seconds: number;
   readonly weight?: number;
+  /** It is added to the weight, and depends on the app. */
+  readonly moreWeight?: (features: Features) => number;
   /** One value of each list is drawn. */
   readonly options?: readonly (readonly string[])[];
-  /** Further values for the first list, which make sense only for some apps. */
+  /** Further values for the first and the last list, which make sense only for some apps. */
   readonly more?: (features: Features) => readonly string[];
+  readonly moreLast?: (features: Features) => readonly string[];
   readonly needs?: (features: Features) => boolean;
 }
 
@@ -55,8 +63,12 @@ const CERTIFICATE_EDITS = {
   uploaded: ['certificate=ordered'],
 };
 const certificateEdits = ({ certificate }: Features): readonly string[] => CERTIFICATE_EDITS[certificate];
+const times = (count: number, value: string): string[] => Array<string>(count).fill(value);
+/** A cache stores little behind a login. */
+const isCached = ({ cache, login }: Features): boolean => cache !== 'none' && login === 'none';
 const WAYS_BACK = ['rollback', 'revert'];
 const FLAWS = ['errors', 'cart', 'slow', 'files'];
+const NIGHT_ROBOTS = ['monitor', 'scanner', 'bot', 'bot', 'bot'];
 
 /** What the team of an app does, and what happens to its servers. */
 export const APP_STEPS = {
@@ -66,8 +78,13 @@ export const APP_STEPS = {
   mistake: {
     seconds: 40,
     weight: 5,
-    options: [['port', 'tls'], ['unguarded', 'guarded'], WAYS_BACK],
-    more: ({ certificate }) => (certificate === 'ordered' ? ['dns-key', 'dns-key'] : []),
+    moreWeight: (features) => (isCached(features) ? 5 : 0),
+    options: [['port', 'tls'], ['unguarded', 'guarded', 'guarded'], WAYS_BACK, ['everybody']],
+    more: (features) => [
+      ...(features.certificate === 'ordered' ? times(2, 'dns-key') : []),
+      ...(isCached(features) ? times(4, 'unchecked port') : []),
+    ],
+    moreLast: (features) => (isCached(features) ? times(4, 'fans') : []),
   },
   purge: { seconds: 3, options: [['host', 'prefix']], weight: 2, needs: ({ cache }) => cache !== 'none' },
   close: { seconds: 3 },
@@ -95,15 +112,18 @@ export const APP_STEPS = {
   shift: { seconds: 40, weight: 2, options: [['sound', 'sound', ...FLAWS], WAYS_BACK] },
   outage: {
     seconds: 110,
-    weight: 9,
+    weight: 14,
+    // The fault, who stays once it is announced, and who visits until then.
     options: [
-      ['errors', 'errors', 'dead', 'dead', 'hang', 'cart'],
-      ['visitors stay', 'visitors leave', 'visitors leave'],
+      ['errors', 'errors', 'errors', 'dead', 'dead', 'hang', 'cart'],
+      ['everybody', 'nobody', 'colleagues', 'monitor', 'monitor', ...times(4, 'scanner')],
+      ['everybody', 'colleagues'],
     ],
-    more: ({ certificate }) => (certificate === 'uploaded' ? Array<string>(6).fill('certificate') : []),
+    more: ({ certificate }) => (certificate === 'uploaded' ? times(7, 'certificate') : []),
+    moreLast: (features) => (isCached(features) ? times(3, 'window shoppers') : []),
   },
   'lose a server': { seconds: 20 },
-  night: { seconds: 70, weight: 2, needs: ({ robots }) => robots !== 'none' },
+  night: { seconds: 70, options: [NIGHT_ROBOTS] },
   surge: { seconds: 70, weight: 2, needs: ({ twin, login }) => twin !== 'none' && login === 'none' },
 } as const satisfies Record<string, StepKind>;
 
@@ -114,7 +134,8 @@ export const NODE_STEPS = {
   replace: { seconds: 25 },
   transfer: { seconds: 3 },
   drain: { seconds: 10 },
-  'restart all': { seconds: 40 },
+  // It takes less time, but is the only step of its act.
+  'restart all': { seconds: 60, weight: 2 },
 } as const satisfies Record<string, StepKind>;
 
 /** Each of these has an act of its own, in which a few teams take one step between the admin's first and last command. */
@@ -168,7 +189,7 @@ const LONG_WORK: Budget = { seconds: 120, maxCount: 3 };
 const SHORT_WORK: Budget = { seconds: 22, maxCount: 2 };
 const MEANWHILE: Budget = { seconds: 5, maxCount: 1 };
 const ADMIN_WORK: Budget = { seconds: 40, maxCount: 4 };
-const [LATE_APP_RATIO, UPGRADE_RATIO, MEANWHILE_RATIO] = [0.1, 0.2, 0.25];
+const [LATE_APP_RATIO, UPGRADE_RATIO, MEANWHILE_RATIO, ASLEEP_RATIO] = [0.1, 0.2, 0.25, 0.25];
 const QUICK_SECONDS = 10;
 export const CREATE: AppStep = { name: 'create', options: [] };
 
@@ -184,12 +205,18 @@ function drawStep<Name extends string>(
   const fits = ({ seconds, needs }: StepKind): boolean =>
     seconds >= minSeconds && seconds <= maxSeconds && (features === null || (needs?.(features) ?? true));
   const names = (Object.keys(kinds) as Name[]).filter((name) => fits(kinds[name]));
-  const lots = names.flatMap((name) => Array.from({ length: kinds[name].weight ?? 1 }, () => name));
+  const weightOf = ({ weight = 1, moreWeight }: StepKind): number =>
+    weight + ((features && moreWeight?.(features)) ?? 0);
+  const lots = names.flatMap((name) => Array.from({ length: weightOf(kinds[name]) }, () => name));
   if (lots.length === 0) return null;
   const name = random.pick(lots);
-  const { options = [], more } = kinds[name];
-  const added = (features && more?.(features)) ?? [];
-  return { name, options: options.map((values, at) => random.pick(at === 0 ? [...values, ...added] : values)) };
+  const { options = [], more, moreLast } = kinds[name];
+  const lists = options.map((values) => [...values]);
+  if (features !== null) {
+    lists[0]?.push(...(more?.(features) ?? []));
+    lists.at(-1)?.push(...(moreLast?.(features) ?? []));
+  }
+  return { name, options: lists.map((values) => random.pick(values)) };
 }
 
 /** Draws steps that fit into the budget. A team's first one takes at least a third of the time. */
@@ -231,11 +258,16 @@ export function writeStory(seed: number): Story {
   const random = new SeededRandom(seed);
   const apps = Array.from({ length: APPS_COUNT }, () => drawFeatures(random));
   const isLate = apps.map(() => random.chance(LATE_APP_RATIO));
-  const work = (budget: Budget): Act => ({
-    admin: null,
-    nodes: drawSteps(random, NODE_STEPS, { ...budget, seconds: budget.seconds / 2 }),
-    steps: apps.map((features) => withRecovery(drawSteps(random, APP_STEPS, budget, features))),
-  });
+  const work = (budget: Budget): Act => {
+    const nodes = drawSteps(random, NODE_STEPS, { ...budget, seconds: budget.seconds / 2 });
+    // The admin restarts all nodes at a time when some of the sites have no visitors.
+    const isNight = nodes.some(({ name }) => name === 'restart all');
+    const stepsOf = (features: Features): AppStep[] =>
+      isNight && random.chance(ASLEEP_RATIO)
+        ? [{ name: 'night', options: [random.pick(NIGHT_ROBOTS)] }]
+        : drawSteps(random, APP_STEPS, budget, features);
+    return { admin: null, nodes, steps: apps.map((features) => withRecovery(stepsOf(features))) };
+  };
   const meanwhile = (features: Features): AppStep[] =>
     random.chance(MEANWHILE_RATIO) ? drawSteps(random, APP_STEPS, MEANWHILE, features) : [];
   const adminActs = drawSteps(random, ADMIN_STEPS, ADMIN_WORK).map(
