@@ -5,24 +5,6 @@ const isIn = ({ step }: Violation, ...names: string[]): boolean => names.include
 const ROLLOUTS = ['deploy', 'deploy broken', 'shift'];
 
 export const KNOWN_FAULTS: Readonly<Record<string, (violation: Violation) => boolean>> = {
-  // ---- what counts as a success ----
-  'a guard takes hits for a healthy backend': (it) =>
-    it.app?.spec.cache !== 'none' && it.text.startsWith('apply says healthy'),
-  'other pages end the outage of a broken one': (it) => it.step.options[0] === 'cart' && /has ENDED/.test(it.text),
-  'a stale page or a scanner ends an outage': (it) =>
-    /has ENDED/.test(it.text) &&
-    (it.step.options[0] === 'certificate' ? it.step.options[1] === 'scanner' : it.app?.spec.cache !== 'none'),
-  'an outage for one office is not announced': (it) =>
-    (it.app?.spec.audience === 'office' || it.step.options[2] === 'colleagues') &&
-    /is not announced: (9[5-9]|100) %/.test(it.text),
-  'the cache hides a dead application from the pager': (it) =>
-    isIn(it, 'outage') &&
-    it.app?.spec.cache !== 'none' &&
-    /is not announced: (\d|[1-8]\d|9[0-4]) %|only the twin/.test(it.text),
-  'a lone bot pages': (it) =>
-    (it.app?.spec.robots === 'bot' || it.app?.steps.some(({ options }) => options[0] === 'bot') === true) &&
-    /^site-failing is critical.*server-error/.test(it.text),
-
   // ---- the files decide ----
   'a new owner cannot store the secret or the certificate of its app': (it) => /belongs to somebody else/.test(it.text),
   'an app keeps a CA that its file no longer names': (it) => /the CA "staging" instead of "default"/.test(it.text),
