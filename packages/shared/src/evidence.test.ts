@@ -1,16 +1,16 @@
 /** Tests the kinds of requests, and the bounded list of failures. */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { addFailures, type Failures, familyOf, requestKind } from './evidence.ts';
+import { addFailures, type Failures, familiesOf, requestKind } from './evidence.ts';
 
 it.each([
-  ['GET', '/orders/7f3?sig=secret', false, 'GET /orders/*?', 'GET **'],
-  ['POST', '/api/v2/cart', false, 'POST /api/v2/cart', 'POST **'],
-  ['GET', '/assets/app-3f9a1.js?v=2', false, 'GET /assets/*.js?', 'GET **.js'],
-  ['GET', '/live', true, 'UPGRADE /live', 'UPGRADE **'],
+  ['GET', '/orders/7f3?sig=secret', false, 'GET /orders/*?', 'GET /orders/**,GET **'],
+  ['POST', '/api/v2/cart', false, 'POST /api/v2/cart', 'POST /api/v2/**,POST **'],
+  ['GET', '/assets/app-3f9a1.js?v=2', false, 'GET /assets/*.js?', 'GET /assets/**.js,GET **.js'],
+  ['GET', '/live', true, 'UPGRADE /live', 'UPGRADE /**,UPGRADE **'],
 ])('names the kind of %s %s', (...row) => {
   const [method, target, isUpgrade, kind, family] = row;
-  expect([requestKind(method, target, isUpgrade), familyOf(kind)]).toEqual([kind, family]);
+  expect([requestKind(method, target, isUpgrade), familiesOf(kind).join()]).toEqual([kind, family]);
 });
 
 it('loses no failure and keeps the worst client, however many clients fail', () => {

@@ -104,9 +104,14 @@ export function requestKind(method: string, target: string, isUpgrade: boolean):
   return `${isUpgrade ? 'UPGRADE' : cut(method, 20)} ${pattern}${extension}${query === undefined ? '' : '?'}`;
 }
 
-/** Returns the name for all kinds that are like this one: `GET **` for pages, `GET **.png` for such images. */
-export function familyOf(kind: string): string {
-  const [word = '', rest = ''] = kind.split(' ');
-  if (word === 'client') return ANY_CLIENT;
-  return rest.startsWith('/') ? `${word} **${EXTENSION.exec(rest)?.[0] ?? ''}` : kind;
+/** Returns the names for all kinds that are like this one, the narrowest first: `GET /shop/**.png` and `GET **.png`. */
+export function familiesOf(kind: string): string[] {
+  const [word = '', path = ''] = kind.split(' ');
+  if (word === 'client') return [ANY_CLIENT];
+  if (!path.startsWith('/')) return [];
+  const extension = EXTENSION.exec(path)?.[0] ?? '';
+  return [`${word} ${path.slice(0, path.lastIndexOf('/'))}/**${extension}`, `${word} **${extension}`];
 }
+
+/** Returns `pool`, `certificate`, `client` or `request`. A success of one of them says nothing about the others. */
+export const sortOf = (kind: string): string => /^(pool|certificate|client) /.exec(kind)?.[1] ?? 'request';

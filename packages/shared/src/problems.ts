@@ -97,7 +97,7 @@ export interface Problem {
   readonly next: string;
   /** The id of the problem under which this one is grouped, such as the pool that is down for its sites and backends. */
   readonly causeId: string | null;
-  /** For a problem about traffic: the kinds of which one must be seen to work before it ends. See `evidence.ts`. */
+  /** For a problem about traffic: what must be seen to work before it ends, one kind of each sort. See `evidence.ts`. */
   readonly awaits?: readonly string[];
 }
 

@@ -11,6 +11,7 @@ import type { DataplaneContext } from '../base/context.ts';
 import type { EvidenceRecorder } from '../metrics/evidence-recorder.ts';
 import { countersOf } from '../metrics/route-counters.ts';
 import { engineOf } from '../request/engine.ts';
+import { clientNetwork } from '../routing/address.ts';
 import type { RouteTable } from '../routing/table.ts';
 import { outcomeOf } from '../upstream/ending.ts';
 
@@ -46,7 +47,7 @@ function countEvidence(evidence: EvidenceRecorder, route: RouteTable, stream: En
   const { outcome, client, pool, backend, bytesOut } = stream;
   // Many servers end a connection that they have served with a reset.
   const hasFailed = OUTCOMES[outcome].isFailure && !(outcome === 'stream-reset' && bytesOut > 0);
-  if (hasFailed) evidence.failed(route, { outcome, client, pool });
+  if (hasFailed) evidence.failed(route, { outcome, client: clientNetwork(client), pool });
   else if (backend !== '' && evidence.awaits(route))
     evidence.worked(countersOf(route).id, [ANY_REQUEST, poolKind(pool)]);
 }

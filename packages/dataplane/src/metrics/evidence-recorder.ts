@@ -4,18 +4,18 @@ import {
   type Evidence,
   failedLayer,
   failsAnyRequest,
-  familyOf,
+  familiesOf,
   isSiteFailure,
   type OutcomeName,
   poolKind,
 } from '@flotilla/shared';
-import { clientNetwork } from '../routing/address.ts';
 import { type CountedRoute, countersOf } from './route-counters.ts';
 
 const WORKED_MAX_COUNT = 32;
 
 export interface Failure {
   readonly outcome: OutcomeName;
+  /** Its address, or its network in IPv6. */
   readonly client: string;
   readonly pool: string;
   /** Streams have none. */
@@ -33,7 +33,7 @@ export class EvidenceRecorder {
     const isOfPool = kind === undefined || (failedLayer(reason) === 'backend' && failsAnyRequest(reason));
     const kinds = isOfPool ? [poolKind(pool)] : [kind];
     const { failures } = this.#of(countersOf(route).id);
-    addFailures(failures, { reason, client: clientNetwork(client), isHidden, count: 1, kinds });
+    addFailures(failures, { reason, client, isHidden, count: 1, kinds });
   }
 
   awaits(route: CountedRoute): boolean {
@@ -42,7 +42,7 @@ export class EvidenceRecorder {
 
   worked(routeId: string, kinds: readonly string[]): void {
     const awaited = this.awaited.get(routeId) ?? [];
-    for (const kind of kinds.filter((each) => awaited.includes(each) || awaited.includes(familyOf(each)))) {
+    for (const kind of kinds.filter((each) => [each, ...familiesOf(each)].some((name) => awaited.includes(name)))) {
       const { worked } = this.#of(routeId);
       const hasRoom = worked.length < WORKED_MAX_COUNT || awaited.includes(kind);
       if (hasRoom && !worked.includes(kind)) worked.push(kind);

@@ -70,6 +70,8 @@ it.each([false, true])(
     const file = numbered({ 'cache-control': 'public, max-age=0', etag: '"old"' });
     const site = await startCachedSite(file, { filters: [{ type: 'cache', trustBackend }] });
     await site.get();
+    // The coarse clock of the other proxy may be a few milliseconds behind, and the file would be fresh for it.
+    await site.skip(1_000);
     await site.get('/', { headers: { ...MEMBER.headers, range: 'bytes=0-0' } });
     expect([site.seen[1]?.headers.range, site.seen[1]?.headers['if-none-match']]).toEqual(['bytes=0-0', undefined]);
   },

@@ -9,7 +9,7 @@ import { attemptOutcome } from './outcomes.ts';
 
 const kindOf = ({ head, upgradeRequested }: Exchange): string =>
   requestKind(head.method, head.target, upgradeRequested);
-const clientOf = ({ clientIp, client }: Exchange): string => clientIp || client.remoteAddress;
+const clientOf = ({ clientIp, client }: Exchange): string => clientNetwork(clientIp || client.remoteAddress);
 const poolOf = ({ pool }: Exchange): string => pool?.spec.name ?? '';
 const isSuccess = (outcome: OutcomeName): boolean => outcome === 'success' || outcome === 'redirect';
 
@@ -26,7 +26,7 @@ export function countEvidence(exchange: Exchange, route: RouteTable, counters: R
   if (isFailure || hasReachedEnd) counters.tested(pool);
   if (isFailure) return evidence.failed(route, { outcome, client: clientOf(exchange), pool, kind: kindOf(exchange) });
   if (!evidence.awaits(route)) return;
-  if (client.tls !== null) evidence.worked(counters.id, [clientKind(clientNetwork(clientOf(exchange)))]);
+  if (client.tls !== null) evidence.worked(counters.id, [clientKind(clientOf(exchange))]);
   if (hasReachedEnd && isSuccess(outcome) && filters?.hasReplied !== true)
     evidence.worked(counters.id, [ANY_REQUEST, poolKind(pool), kindOf(exchange)]);
 }

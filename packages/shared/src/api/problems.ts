@@ -18,7 +18,7 @@ const problemFields = {
   effect: string('What clients get.'),
   next: string('The command to type next.'),
   causeId: nullable(string(), 'The `id` of the problem that explains or includes this one.'),
-  awaits: Type.Optional(strings('For a failing site: it ends once one of these works, such as `POST /cart`.')),
+  awaits: Type.Optional(strings('For a failing site: what has failed and must work again, such as `POST /cart`.')),
 };
 
 export const PROBLEM_RESPONSES = {

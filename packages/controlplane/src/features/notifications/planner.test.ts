@@ -56,6 +56,13 @@ it('reports neither planned work nor short problems that are far apart', () => {
   for (let round = 0; round < 5; round++) expect([...run(8, [OVERLOAD]), ...run(25, [])]).toEqual([]);
 });
 
+it('records for the next leader what a problem waits for, without another message', () => {
+  const { run, log } = leader();
+  expect(run(20, [{ ...SITE, awaits: ['pool api'] }])).toEqual(['+shop']);
+  expect(run(20, [{ ...SITE, awaits: ['POST /cart', 'pool api'] }])).toEqual([]);
+  expect(log.state.problems.get(SITE.id)?.awaits).toEqual(['POST /cart', 'pool api']);
+});
+
 it('reports a problem that has short gaps', () => {
   const { run } = leader();
   expect(Array.from({ length: 10 }, () => [...run(6, [OVERLOAD]), ...run(3, [])]).flat()).toEqual(['+api']);

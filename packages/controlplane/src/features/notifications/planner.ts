@@ -20,6 +20,8 @@ import { plainLine, plainProblem } from './text.ts';
 const CRITICAL_RESERVE_COUNT = 100;
 /** A shorter problem is not reported, even if it belongs to one that has lasted. */
 const COMPANION_AFTER_MS = 2_000;
+/** Longer than `TOGETHER_MS`, so that these updates leave room for messages. */
+const AWAITS_EVERY_MS = 15_000;
 
 export interface PlannerInput {
   /** The current problems, worst first. */
@@ -71,8 +73,14 @@ export class Planner {
       ({ id, isPresent, calmMs }) =>
         isPresent && recorded.get(id)?.severity === 'critical' && calmMs >= this.#holdMs(id),
     );
+    // The next leader must wait for the same requests. This sends no message, because the severity stays.
+    const changed = tracks.filter(({ id, isPresent, problem }) => {
+      const known = recorded.get(id);
+      const isDue = isPresent && known?.severity === problem.severity && nowMs - this.#proposedMs >= AWAITS_EVERY_MS;
+      return isDue && String(known.awaits) !== String(plainProblem(problem).awaits);
+    });
     const begun = withinRoom(this.#begun(tracks, input), input);
-    if (begun.length + eased.length + ended.length === 0) return null;
+    if (begun.length + eased.length + changed.length + ended.length === 0) return null;
     this.#proposedMs = nowMs;
     for (const track of ended) {
       this.#endedMs.set(track.id, nowMs);
@@ -80,7 +88,9 @@ export class Planner {
       track.criticalMs = 0;
     }
     return {
-      lasting: [...begun, ...eased].slice(0, LASTING_MAX_COUNT).map(({ problem }) => plainProblem(problem)),
+      lasting: [...new Set([...begun, ...eased, ...changed])]
+        .slice(0, LASTING_MAX_COUNT)
+        .map(({ problem }) => plainProblem(problem)),
       ended: ended.map(({ id, lastSeenWallMs }) => ({ id, endedAt: new Date(lastSeenWallMs).toISOString() })),
     };
   }

@@ -13,6 +13,7 @@ import {
   ROUTE_COUNT,
   ROUTE_COUNTS_LENGTH,
   type RouteCounts,
+  sortOf,
 } from '@flotilla/shared';
 import type { RouteIndex, SiteRoute } from './route-index.ts';
 import { addTally, emptyTally, type Tally } from './tally.ts';
@@ -80,6 +81,7 @@ export class NodeTraffic {
       const unconnected = found.isStream ? read('incomplete') : 0;
       this.#add(found, {
         requests: read('requests') + unconnected - (found.isPlainAndLocal ? read('redirects') : 0),
+        refused: found.isStream ? 0 : read('clientErrors'),
         tested: found.pools.length > 0 ? read('tested') + unconnected : 0,
       });
     }
@@ -99,7 +101,9 @@ export class NodeTraffic {
       routes.some(
         ({ listener, pools }) => pools.map(poolKind).includes(kind) || kind.startsWith(certificateKind(listener, '')),
       );
-    return (this.watched.get(site) ?? []).filter((kind) => /^(pool|certificate) /.test(kind) && !isCurrent(kind));
+    return (this.watched.get(site) ?? []).filter(
+      (kind) => ['pool', 'certificate'].includes(sortOf(kind)) && !isCurrent(kind),
+    );
   }
 
   #causesOf({ reason }: Failures, { pools }: SiteRoute): string[] {

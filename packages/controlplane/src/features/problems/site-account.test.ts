@@ -42,6 +42,7 @@ function play(slices: readonly Traffic[]): string {
       ...emptyTally(),
       requests: tested + hits,
       tested,
+      refused: notFound,
       worked: good > 0 ? [ANY_REQUEST, ...worked] : [...worked],
     };
     const fail = (total: number, fields: Partial<Failures>): void => {
@@ -67,18 +68,18 @@ const WIKI = named('GET /wiki/', 20);
 const ONE_CLIENT = { bad: 50, clients: 1 };
 const HOME = { kinds: ['GET /'] };
 const NO_BACKEND = { reason: 'no-backend', kinds: ['pool a'] } as const;
-const HANDSHAKES = { reason: 'handshake-failed' } as const;
+const HANDSHAKES = { reason: 'handshake-failed', kinds: ['certificate https/shop'] } as const;
 
 it.each<[string, Traffic[], RegExp]>([
   ['all requests of several clients fail', times(6, { bad: 5 }), /^\.\.F+$/],
-  ['three users fail beside a monitor', times(6, { bad: 3, clients: 3, good: 1 }), /^\.\.F+$/],
-  ['an office fails on many pages', times(9, { bad: 10, clients: 1, kinds: WIKI, good: 1 }), /^\.\.F+$/],
+  ['three users fail beside a monitor', times(6, { bad: 3, clients: 3, good: 1 }), /^\.\.wF+$/],
+  ['an office fails on many pages', times(9, { bad: 10, clients: 1, kinds: WIKI, good: 1, notFound: 2 }), /^\.\.F+$/],
   ['the home page fails for the only client', times(9, { ...ONE_CLIENT, ...HOME }), /^\.\.F+$/],
   ['the only client finds no backend', times(9, { ...ONE_CLIENT, ...NO_BACKEND }), /^\.\.F+$/],
   ['a fifth of a busy site fails', times(6, { good: 4_000, bad: 1_000, clients: 500 }), /^\.\.F+$/],
   ['a busy site begins to fail', [{ good: 500, bad: 1 }, ...times(6, { bad: 500 })], /^\.{3}F+$/],
   ['visitors fail beside a bot', times(6, { good: 50, bad: 20, provoked: 900 }), /^\.\.F+$/],
-  ['the one request of each minute fails', times(6, ...minute({ bad: 1, clients: 1, ...HOME })), /^\.{24}F+$/],
+  ['the one request of each minute fails', times(11, ...minute({ bad: 1, clients: 1, ...HOME })), /^\.{24}w+F+$/],
   ['half of a quiet site fails', times(30, { good: 1, bad: 1 }), /^\.{9}F+$/],
   ['a small part has no backend', times(20, { good: 1_000, bad: 2, ...NO_BACKEND }), /^\.\.F+$/],
   ['all that the cache does not have fails', times(6, { hits: 1_000, bad: 10 }), /^\.\.F+$/],
@@ -95,6 +96,17 @@ it.each<[string, Traffic]>([
   ['a bot fails on many pages while visitors are served', { ...ONE_CLIENT, kinds: WIKI, good: 2 }],
   ['a bot fails on the home page while visitors get hits', { ...ONE_CLIENT, ...HOME, hits: 5 }],
   ['one client provokes errors on a busy site', { good: 100, provoked: 5_000, bad: 1 }],
+  [
+    'a scanner fails on pages among odd URLs',
+    {
+      ...ONE_CLIENT,
+      kinds: named('GET /', 12)
+        .map((kind, at) => (at % 3 === 0 ? kind : `${kind}.php`))
+        .concat('GET /'),
+    },
+  ],
+  ['three scanners post to the home page', { bad: 3, clients: 3, kinds: ['POST /'] }],
+  ['a few old devices reject the certificate', { bad: 2, ...HANDSHAKES }],
   ['four bots are alone', { bad: 20, clients: 4, kinds: [ODD] }],
   ['one client finds no backend in a pool', { good: 5, ...ONE_CLIENT, ...NO_BACKEND }],
   ['one scanner breaks off handshakes', { ...ONE_CLIENT, ...HANDSHAKES }],
@@ -136,11 +148,19 @@ it.each<[string, Traffic, readonly string[], RegExp]>([
   ['a whole site, by other pages', { bad: 10, clients: 1, kinds: WIKI }, named('GET /news/', 3), /\.$/],
   ['a whole site, by images', { bad: 10, clients: 1, kinds: WIKI }, named('GET /', 20, '.png'), /F$/],
   ['a whole site, by a monitor', { bad: 10, clients: 1, kinds: WIKI }, ['GET /health'], /F$/],
+  ['all products, by other products', { bad: 20, good: 50, kinds: WIKI }, ['GET /wiki/x', 'GET /wiki/y'], /\.$/],
+  ['all products, by other pages', { bad: 20, good: 50, kinds: WIKI }, named('GET /news/', 9), /F$/],
   ['a cart, by the URL of a bot', { bad: 20, good: 50, provoked: 30 }, [ODD], /F$/],
   ['handshakes, by one scanner', { bad: 10, ...HANDSHAKES }, ['client 10.0.0.1'], /F$/],
-  ['handshakes, by several clients', { bad: 10, ...HANDSHAKES }, named('client ', 3), /\.$/],
+  ['handshakes, by several clients', { bad: 10, ...HANDSHAKES }, named('client ', 2), /\.$/],
 ])('decides on the end of the outage of %s', (_, outage, worked, expected) => {
   expect(play([...times(4, outage), ...times(20, { good: worked.length, worked })])).toMatch(expected);
+});
+
+it('still waits for a broken page after the backend was stopped for a while', () => {
+  const before = [...times(4, { good: 50, bad: 20 }), ...times(8, { bad: 50, ...NO_BACKEND })];
+  const after = (...worked: string[]) => play([...before, ...times(9, { good: 50, worked })]).at(-1);
+  expect([after('pool a'), after('pool a', PAGE)]).toEqual(['F', '.']);
 });
 
 it('ends the warning about a bot after ten calm minutes, but not that about a failure which the cache has hidden', () => {

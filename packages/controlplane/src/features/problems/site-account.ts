@@ -2,7 +2,7 @@
  * Applies the rules to the traffic of one site, and keeps each problem until what has failed is seen to work. It remembers
  * at most ten minutes of traffic, and only from the first failure on. Pure: the time is a parameter.
  */
-import { ANY_REQUEST, type FailureReason, familyOf } from '@flotilla/shared';
+import { ANY_REQUEST, type FailureReason, familiesOf, sortOf } from '@flotilla/shared';
 import {
   CALM_MINUTES,
   lacksBackend,
@@ -22,8 +22,8 @@ const WINDOW = { spanMs: 30_000, requestsCount: 40 };
 export const KEPT_MS = 600_000;
 /** A page may have been removed, and then never works again. */
 const FORGOTTEN_MS = 86_400_000;
-/** This many different kinds show that their family works. */
-const FAMILY_MIN_COUNT = 3;
+/** This many different kinds show that their family works: all pages of a site, or else a directory or the clients. */
+const SHOWN_BY_COUNT = { site: 3, other: 2 };
 
 export interface Failing {
   readonly sinceMs: number;
@@ -131,7 +131,7 @@ function find(rule: Rule, slices: readonly Slice[], known: Failing | undefined):
       sinceMs: known?.sinceMs ?? endMs - SLICE_MS,
       foundMs,
       holdMs: (LASTING_MS * spanMs) / (badCount * SLICE_MS),
-      awaits: rule.awaits(rows, sum),
+      awaits: joinAwaits(known?.awaits ?? [], rule.awaits(rows, sum)),
       worked: new Set(),
       seen: { reason: reasonOf(rows), ratio, isHidden, causeIds: [...sum.causeIds], nodes: sum.nodes.toSorted() },
     };
@@ -139,12 +139,24 @@ function find(rule: Rule, slices: readonly Slice[], known: Failing | undefined):
   return found;
 }
 
+/** A backend that is stopped for a while does not make up for a page that was broken before. */
+function joinAwaits(known: readonly string[], found: readonly string[]): string[] {
+  const sorts = new Set(found.map(sortOf));
+  return [...known.filter((kind) => !sorts.has(sortOf(kind))), ...found].sort();
+}
+
 function hasEnded({ foundMs, holdMs, awaits, worked }: Failing, nowMs: number): boolean {
   const calmMs = nowMs - foundMs;
   if (calmMs < holdMs) return false;
-  const families = Map.groupBy(worked, familyOf);
-  if (awaits.some((kind) => worked.has(kind) || (families.get(kind)?.length ?? 0) >= FAMILY_MIN_COUNT)) return true;
+  const families = [...worked].flatMap(familiesOf);
+  const isShown = (kind: string): boolean =>
+    worked.has(kind) ||
+    families.filter((name) => name === kind).length >= SHOWN_BY_COUNT[kind.includes(' **') ? 'site' : 'other'];
   // A certificate needs no visitor to be judged, so its problem is never forgotten.
-  if (awaits.some((kind) => kind.startsWith('certificate '))) return false;
-  return worked.has(ANY_REQUEST) && calmMs >= (awaits.includes(CALM_MINUTES) ? KEPT_MS : FORGOTTEN_MS);
+  const isForgotten = worked.has(ANY_REQUEST) && calmMs >= (awaits.includes(CALM_MINUTES) ? KEPT_MS : FORGOTTEN_MS);
+  const bySort = Map.groupBy(
+    awaits.filter((kind) => kind !== CALM_MINUTES),
+    sortOf,
+  );
+  return [...bySort].every(([sort, kinds]) => kinds.some(isShown) || (isForgotten && sort !== 'certificate'));
 }

@@ -94,7 +94,7 @@ it.each<[string, number, FailureReason, string]>([
   ['TCP connections', DB, 'upstream-connect-failure', 'site-failing:db flotilla failures --pool a'],
 ])('attributes the failures of %s, beside a healthy site', (_, route, reason, expected) => {
   const cluster = new Cluster();
-  const problems = cluster.play(40, () => {
+  const problems = cluster.play(60, () => {
     fail(cluster.n1, route, reason);
     report(cluster.n1, route === SHOP ? OTHERS : SHOP, 900);
   });
@@ -137,7 +137,7 @@ it('counts what the other nodes serve, but not their redirects from plain HTTP',
 
 function failingCluster(reason?: FailureReason, kind?: string): Cluster {
   const cluster = new Cluster();
-  const problems = cluster.play(15, () => [cluster.n1, cluster.n2].forEach((node) => fail(node, SHOP, reason, kind)));
+  const problems = cluster.play(25, () => [cluster.n1, cluster.n2].forEach((node) => fail(node, SHOP, reason, kind)));
   expect(problems).toMatchObject([{ severity: 'critical', summary: expect.stringContaining('seen on n1, n2') }]);
   return cluster;
 }

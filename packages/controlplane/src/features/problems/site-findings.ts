@@ -84,6 +84,8 @@ function effectOf(site: Site, { ratio, isHidden }: Seen): string {
 }
 
 function silenceOf({ awaits }: Failing): string {
-  const page = awaits.includes(CALM_MINUTES) ? undefined : awaits.find((kind) => /^[A-Z]+ \//.test(kind));
+  const page = awaits.includes(CALM_MINUTES)
+    ? undefined
+    : awaits.find((kind) => /^[A-Z]+ \//.test(kind) && !kind.includes('**'));
   return `What has failed has not been seen to work since, so it may still be broken.${page ? ` It ends once ${page} works.` : ''}`;
 }

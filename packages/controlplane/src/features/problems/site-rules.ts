@@ -6,7 +6,7 @@ import {
   failsAnyRequest,
   type FailureReason,
   type Failures,
-  familyOf,
+  familiesOf,
 } from '@flotilla/shared';
 import type { Tally } from './tally.ts';
 
@@ -15,13 +15,17 @@ export const RATIOS = { some: 0.1, leaving: 0.25, most: 0.75 };
 const FAILURES_MIN_COUNT = { most: 3, some: 10 };
 /** Scanners also come to a pool that was scaled to zero, and monitors check certificates, but not this often. */
 const FREQUENT_COUNT = 6;
+/** Old devices reject a certificate that browsers accept, but not this often. */
+const HANDSHAKES_MIN_COUNT = { total: 20, perSlice: 3 };
 /** More clients than this are not all bots. */
 const BOTS_MAX_COUNT = 4;
 /** A healthy application does not fail on this many ordinary pages, or on such pages for this many clients. */
 const ORDINARY_MIN_COUNT = { pages: 8, clients: 3 };
-const ORDINARY_PAGE = /^[A-Z]+ \/[\w/*-]*$/;
+const ORDINARY_PAGE = /^(GET|HEAD) \/[\w/*-]*$/;
 const HOME_PAGE = /^(GET|HEAD) \/$/;
-const AWAITED_MAX_COUNT = 8;
+const AWAITED_MAX_COUNT = 6;
+/** If this many kinds of one family fail, the fault is that of the family. */
+const FAMILY_MIN_COUNT = 6;
 
 /** The odd URL of a bot never works, so a warning that a bot may have caused also ends after this. */
 export const CALM_MINUTES = 'ten minutes without a failure';
@@ -78,7 +82,9 @@ function withoutClients(rows: Rows, count: number): Rows {
   return [...mostFirst(Map.groupBy(named, ({ client }) => client).values()).slice(count), others].flat();
 }
 
-function failsForMany(rows: Rows, sum: Tally): boolean {
+function failsForMany(rows: Rows, sum: Tally, slicesCount: number): boolean {
+  const handshakesCount = Math.max(HANDSHAKES_MIN_COUNT.total, HANDSHAKES_MIN_COUNT.perSlice * slicesCount);
+  if (reasonOf(rows) === 'handshake-failed' && countOf(rows) < handshakesCount) return false;
   const rest = withoutClients(rows, failsAnyRequest(reasonOf(rows)) ? 1 : BOTS_MAX_COUNT);
   if (lacksBackend(rows) && lacksBackend(rest)) return true;
   return ratioOf(rest, sum, countOf(rows) - countOf(rest)) >= RATIOS.some;
@@ -86,11 +92,14 @@ function failsForMany(rows: Rows, sum: Tally): boolean {
 
 /** A monitor may still be served, so one other request in each slice is allowed. */
 function failsEntirely(rows: Rows, sum: Tally, slicesCount: number): boolean {
-  if (ratioOf(rows, sum) < RATIOS.most || sum.requests - countOf(rows) > slicesCount) return false;
-  const pages = kindsOf(rows).filter(isOrdinary);
-  const clients = new Set(rows.filter(({ kinds }) => kinds.some(isOrdinary)).map(({ client }) => client));
+  if (ratioOf(rows, sum) < RATIOS.most || sum.requests - sum.refused - countOf(rows) > slicesCount) return false;
+  if (failsAnyRequest(reasonOf(rows))) return true;
+  const kinds = kindsOf(rows);
+  const pages = kinds.filter(isOrdinary);
+  // Scanners request ordinary pages too, but briefly, or among odd URLs.
+  if (countOf(rows) < FAILURES_MIN_COUNT.some || pages.length <= kinds.length / 2 - 1) return false;
+  const clients = new Set(rows.filter((row) => row.kinds.some(isOrdinary)).map(({ client }) => client));
   return (
-    failsAnyRequest(reasonOf(rows)) ||
     pages.some((page) => HOME_PAGE.test(page)) ||
     pages.length >= ORDINARY_MIN_COUNT.pages ||
     clients.size >= ORDINARY_MIN_COUNT.clients
@@ -110,10 +119,13 @@ function failedKinds(all: Rows, sum: Tally): string[] {
   ];
   const topCount = Math.max(...groups.map(([, { length }]) => length));
   const kinds = groups.filter(([, { length }]) => 2 * length > topCount).map(([kind]) => kind);
-  // If the whole site has failed, nobody may ever request the same pages again.
-  const isWhole = kindsOf(rows).length >= AWAITED_MAX_COUNT && ratioOf(all, sum) >= RATIOS.most;
-  const families = isWhole ? [...new Set(kinds.map(familyOf))].slice(0, 2) : [];
-  return [...new Set([...kinds.slice(0, AWAITED_MAX_COUNT), ...families])];
+  // If many pages have failed, nobody may ever request the same ones again.
+  const width = ratioOf(all, sum) >= RATIOS.most ? 1 : 0;
+  const byFamily = Map.groupBy(kindsOf(rows), (kind) => familiesOf(kind)[width] ?? '');
+  const families = [...byFamily].flatMap(([name, { length }]) =>
+    name !== '' && length >= FAMILY_MIN_COUNT ? name : [],
+  );
+  return [...new Set([...kinds.slice(0, AWAITED_MAX_COUNT), ...families.slice(0, 2)])].sort();
 }
 
 /** The worst comes first. */
@@ -122,7 +134,7 @@ export const RULES = {
   outage: {
     select: (tally) => counted(tally).filter(({ isHidden }) => !isHidden),
     holds: (rows, sum, slicesCount) =>
-      fails(rows, sum, slicesCount) && (failsForMany(rows, sum) || failsEntirely(rows, sum, slicesCount)),
+      fails(rows, sum, slicesCount) && (failsForMany(rows, sum, slicesCount) || failsEntirely(rows, sum, slicesCount)),
     awaits: failedKinds,
   },
   /** Requests fail, but the cache hides that, or a few bots may have provoked it. */

@@ -9,17 +9,26 @@ export interface Tally extends Evidence {
   requests: number;
   /** Those that speak for a backend. See `ROUTE_COUNT.tested`. */
   tested: number;
+  /** Those with a 4xx status, which shows neither that the site works nor that it fails. */
+  refused: number;
   /** The ids of the problems that would explain the failures. */
   readonly causeIds: string[];
   /** The nodes on which clients have failed. */
   readonly nodes: string[];
 }
 
-export const emptyTally = (): Tally => ({ requests: 0, tested: 0, failures: [], worked: [], causeIds: [], nodes: [] });
+export const emptyTally = (): Tally => ({
+  requests: 0,
+  tested: 0,
+  refused: 0,
+  failures: [],
+  worked: [],
+  causeIds: [],
+  nodes: [],
+});
 
 export function addTally(sum: Tally, other: Partial<Tally>): void {
-  sum.requests += other.requests ?? 0;
-  sum.tested += other.tested ?? 0;
+  for (const field of ['requests', 'tested', 'refused'] as const) sum[field] += other[field] ?? 0;
   for (const failures of other.failures ?? []) addFailures(sum.failures, failures);
   for (const field of ['worked', 'causeIds', 'nodes'] as const)
     for (const name of other[field] ?? [])

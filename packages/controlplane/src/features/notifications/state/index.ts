@@ -25,7 +25,7 @@ const ProblemField = closed({
   effect: textField,
   next: textField,
   causeId: nullableText,
-  awaits: sparse(LEVEL_OF.evidence, Type.Array(textField, { maxItems: 16 })),
+  awaits: sparse(LEVEL_OF.evidence, Type.Array(textField, { maxItems: 64 })),
 });
 
 export const notificationsState: StateFeature<NotificationCommand, NotificationTables> = {
