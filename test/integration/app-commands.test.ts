@@ -3,7 +3,8 @@ import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { createServer, get, type IncomingMessage } from 'node:http';
-import type { AddressInfo } from 'node:net';
+import { createServer as createSecureServer } from 'node:https';
+import { type AddressInfo, createServer as createTcpServer } from 'node:net';
 import { dirname, join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
@@ -180,16 +181,16 @@ it('prints Serving only if a backend has accepted a request, and says what one t
   const isServing = async (path: string) =>
     JSON.parse((await node.run('apply', '--yes', path, '-o', 'json')).stdout).serving;
   const isListed = async () => (await node.run('problems')).stdout.includes('backend-rejecting');
-  const whenPrinted = (text: string) => waitFor(text, async () => (await apply(0, file())).includes(text));
 
   expect(await apply(0, file())).toMatch(/is configured, but backend picky\/b .*wants TLS; add "upstream: \{ tls/);
   expect(await isServing(file())).toBe(false);
   await waitFor('the problem', isListed);
   rejection = 'This API has no home page.';
-  await whenPrinted('responds to its check with status 400. It may want');
-  expect([await isServing(file()), await isListed()]).toEqual([true, false]);
+  expect(await apply(0, file())).toContain('responds to its check with status 400. It may want');
+  expect(await isServing(file())).toBe(true);
+  await waitFor('the end of the problem', async () => !(await isListed()));
   rejection = null;
-  await whenPrinted('Serving http://picky.test');
+  expect(await apply(0, file())).toContain('Serving http://picky.test');
 
   const health = { protocol: 'none' };
   rejection = '<h1>Bad Request (400)</h1>';
@@ -199,6 +200,33 @@ it('prints Serving only if a backend has accepted a request, and says what one t
   expect(await apply(0, file({ health }))).toContain('backend picky/b fails a request for /: connection refused');
   expect(await isServing(file({ health }))).toBe(false);
   await run(0, 'delete', 'app', 'picky');
+});
+
+it('follows a change of upstream.tls at once, in Serving and in the problems', async () => {
+  const { certPem: cert, keyPem: key } = await (await TestAuthority.create()).issue('console', ['console.test']);
+  const secure = createSecureServer({ cert, key }, (_, response) => response.end());
+  const plain = createServer((_, response) => response.writeHead(400).end('This port requires TLS.'));
+  // Like nginx, the port responds to plain HTTP with an error page. A TLS handshake begins with the byte 22.
+  const server = createTcpServer((socket) =>
+    socket.once('readable', () => {
+      const start = socket.read() as Buffer | null;
+      if (start === null) return;
+      socket.unshift(start);
+      (start[0] === 22 ? secure : plain).emit('connection', socket);
+    }),
+  );
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => void server.close());
+  const backends = [{ id: 'b', address: `127.0.0.1:${(server.address() as AddressInfo).port}` }];
+  const isListed = async () => (await node.run('problems')).stdout.includes('backend-rejecting');
+  for (const hasTls of [true, false, true]) {
+    const upstream = hasTls ? { tls: { verify: false } } : {};
+    // No regular check falls into the test.
+    const output = await apply(0, fileOf('console', { backends, upstream, health: { intervalMs: 300_000 } }));
+    expect(output).toContain(hasTls ? 'Serving http://console.test' : 'wants TLS');
+    await waitFor('the problems to follow', async () => (await isListed()) !== hasTls);
+  }
+  await run(0, 'delete', 'app', 'console');
 });
 
 it('prints a file for a running site, and applies it only with --take-over', async () => {

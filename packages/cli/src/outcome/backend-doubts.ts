@@ -1,10 +1,20 @@
 /** Finds the pools whose backends count as up, although none has been seen to accept a request. */
-import { type BackendHealth, errorText, isDoubtfulPass, isRejection, type ListenerConfig } from '@flotilla/shared';
+import {
+  type BackendHealth,
+  errorText,
+  isDoubtfulPass,
+  isRejection,
+  type ListenerConfig,
+  type PoolConfig,
+} from '@flotilla/shared';
 import { type ApiClient, ApiError, LOCAL_READ } from '../client/index.ts';
 import { isInService } from '../output/index.ts';
 
 const PAGE_TIMEOUT_MS = 2_000;
 const PROBED_MAX_COUNT = 4;
+/** This keeps the probes below the 64 that a node runs at a time. */
+const PARALLEL_POOLS_COUNT = 16;
+const CHECK_ADVICE = 'It may want TLS or another host name; if it works, set health.path to a page that it has';
 
 export interface Doubt {
   /** What was seen, as the end of a sentence. */
@@ -13,43 +23,44 @@ export interface Doubt {
   readonly isFault: boolean;
 }
 
-/** Reads the results of the HTTP checks. A pool without such a check gets a request for `/` instead. */
+/**
+ * Runs the HTTP check of each pool now, because the stored results may date from before the change. A pool without such
+ * a check gets a request for `/` instead.
+ */
 export async function backendDoubts(client: ApiClient, names: ReadonlySet<string>): Promise<Map<string, Doubt>> {
-  const { items: pools } = await client.get('GET /v1/pools', { query: LOCAL_READ });
+  const { items: allPools } = await client.get('GET /v1/pools', { query: LOCAL_READ });
   const { items: health } = await client.get('GET /v1/health', { query: LOCAL_READ });
   const used = Map.groupBy(
     health.filter((item) => item.verdict === 'up' && isInService(item)),
     ({ pool }) => pool,
   );
-  const doubts = new Map<string, Doubt>();
+  const pools = allPools.filter(({ name }) => names.has(name) && used.has(name));
   // Listeners can be large, so they are read only if a pool needs a request.
-  let listeners: readonly ListenerConfig[] | undefined;
-  for (const pool of pools.filter(({ name }) => names.has(name))) {
-    const backends = used.get(pool.name) ?? [];
-    let found = backends.map(doubtOfCheck);
-    if (backends.length > 0 && ['none', 'tcp'].includes(pool.health.protocol)) {
-      listeners ??= (await client.get('GET /v1/listeners', { query: LOCAL_READ })).items;
-      const page = pageOf(listeners, pool.name);
-      const probed = backends.slice(0, PROBED_MAX_COUNT);
-      found = page === undefined ? [] : await Promise.all(probed.map((backend) => doubtOfPage(client, backend, page)));
+  const listeners = pools.some(needsPage) ? (await client.get('GET /v1/listeners', { query: LOCAL_READ })).items : [];
+  const doubts = new Map<string, Doubt>();
+  const waiting = pools.values();
+  const work = async (): Promise<void> => {
+    for (const pool of waiting) {
+      const page = needsPage(pool) ? pageOf(listeners, pool.name) : undefined;
+      if (page === undefined && pool.health.protocol !== 'http') continue;
+      const doubt = await doubtOfPool(client, used.get(pool.name) ?? [], page);
+      if (doubt !== null) doubts.set(pool.name, doubt);
     }
-    const [first] = found;
-    if (!first || found.includes(null)) continue;
-    const isFault = found.length === backends.length && found.every((doubt) => doubt?.isFault);
-    doubts.set(pool.name, { text: first.text, isFault });
-  }
+  };
+  await Promise.all(Array.from({ length: PARALLEL_POOLS_COUNT }, work));
   return doubts;
 }
 
-function doubtOfCheck({ pool, backend, observers }: BackendHealth): Doubt | null {
-  const details = observers.filter(({ ok }) => ok).map(({ detail }) => detail);
-  const [detail] = details;
-  if (detail === undefined || !details.every(isDoubtfulPass)) return null;
-  const isFault = isRejection(detail);
-  const advice = isFault
-    ? ''
-    : '. It may want TLS or another host name; if it works, set health.path to a page that it has';
-  return { text: `backend ${pool}/${backend} responds to its check with ${detail}${advice}`, isFault };
+const needsPage = ({ health }: PoolConfig): boolean => ['none', 'tcp'].includes(health.protocol);
+
+/** One backend that accepts the request is enough, so a pool that works costs one probe. */
+async function doubtOfPool(client: ApiClient, backends: BackendHealth[], page?: object): Promise<Doubt | null> {
+  const [first, ...others] = backends.slice(0, PROBED_MAX_COUNT);
+  const doubt = first && (await doubtOfBackend(client, first, page));
+  if (!doubt) return null;
+  const found = [doubt, ...(await Promise.all(others.map((backend) => doubtOfBackend(client, backend, page))))];
+  if (found.includes(null)) return null;
+  return { text: doubt.text, isFault: found.length === backends.length && found.every((each) => each?.isFault) };
 }
 
 /** Returns the scheme and the host with which a route forwards requests to the pool. */
@@ -62,14 +73,21 @@ function pageOf(listeners: readonly ListenerConfig[], name: string): object | un
   return undefined;
 }
 
-async function doubtOfPage(client: ApiClient, { pool, backend }: BackendHealth, body: object): Promise<Doubt | null> {
+/** Without a page, the node runs the pool's check. */
+async function doubtOfBackend(
+  client: ApiClient,
+  { pool, backend }: BackendHealth,
+  page?: object,
+): Promise<Doubt | null> {
   const subject = `backend ${pool}/${backend}`;
   try {
-    const call = { params: { pool, name: backend }, body };
+    const call = { params: { pool, name: backend }, body: page ?? {} };
     const { ok, status, detail } = (await client.call('POST /v1/pools/:pool/backends/:name/probe', call)).body;
     if (ok && !isDoubtfulPass(detail)) return null;
-    const text = `${subject} ${status === null ? 'fails a request for /:' : 'responds to / with'} ${detail}`;
-    return { text, isFault: isRejection(detail) || detail.includes('refused') };
+    const request = page === undefined ? 'its check' : 'a request for /';
+    const text = `${subject} ${status === null ? `fails ${request}:` : `responds to ${request} with`} ${detail}`;
+    const isFault = isRejection(detail) || detail.includes('refused');
+    return { text: ok && !isFault && page === undefined ? `${text}. ${CHECK_ADVICE}` : text, isFault };
   } catch (error) {
     // An older node lacks the route, and a witness connects to no backend.
     if (!(error instanceof ApiError)) throw error;

@@ -5,7 +5,7 @@
  * backend whose health the cluster already knows, the pool's thresholds apply. A backend that is starting has not failed,
  * so one pass brings it up.
  */
-import { type FailureKind, isDoubtfulPass } from '@flotilla/shared';
+import { type FailureKind, isRejection } from '@flotilla/shared';
 import type { WeighedResult } from './late-checks.ts';
 import { failureKind, type RoleMemory } from './role-memory.ts';
 import type { ObservationInput } from './state/commands.ts';
@@ -97,9 +97,11 @@ export function updateOpinion(memory: OpinionMemory, result: WeighedResult, code
   const isFailureUnconfirmed = contradicts ? !decided : memory.kindStreak > 0;
   const isSoft = ok ? result.isDoubtful === true && !contradicts : isFailureUnconfirmed;
   // Report a new failure reason only after it occurs twice in a row, so that alternating reasons cause no reports.
-  const isChanged = before?.detail === detail && detail !== memory.reportedDetail;
-  const hasNewReason = isChanged && (!ok || isDoubtfulPass(detail) || isDoubtfulPass(memory.reportedDetail));
-  const isNew = decided || hasNewReason || hasNewKind || hasNewLateness;
+  const hasNewReason = !ok && before?.detail === detail && detail !== memory.reportedDetail;
+  const isNewPass = ok && !contradicts && detail !== memory.reportedDetail;
+  // A rejection begins or ends with a change of the pool, whose author must not wait an interval for the warning.
+  const hasNewRejection = isNewPass && isRejection(detail) !== isRejection(memory.reportedDetail);
+  const isNew = decided || hasNewReason || hasNewRejection || hasNewKind || hasNewLateness;
   if (isNew) memory.reportedDetail = detail;
   return { isSettled: true, isSoft, report: isNew ? opinion : null };
 }
