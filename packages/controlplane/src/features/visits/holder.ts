@@ -7,7 +7,8 @@
  * | are served only on existing connections, or at another port | unreachable |
  * | do not arrive for half a minute | unreachable, and dead |
  *
- * It stays unreachable until a visitor or a new client gets through.
+ * Clients of a plain port never prove that a TLS port is fine. A port stays unreachable until a visitor or a new client
+ * gets through.
  */
 import type { Arrival, ProblemSeverity } from '@flotilla/shared';
 import type { Path } from './targets.ts';
@@ -85,7 +86,11 @@ export class Holder {
     if (verdict === 'failed' && !hasVerdict(watch, 'failed'))
       for (const { path } of this.#at(watch.path.ip)) this.#options.tell('visit', path.key);
     watch.verdicts.set(visitor, verdict);
-    if (verdict === 'reached') this.#reached(watch);
+    if (verdict !== 'reached') return;
+    this.#reached(watch);
+    // No firewall keeps the nodes away from the whole address, so a TLS port needs its own clients again.
+    for (const other of this.#at(watch.path.ip))
+      if (other.path.isSecure && other.silentSinceMs === Infinity) other.silentSinceMs = null;
   }
 
   removeVisitor(visitor: string): void {
@@ -93,10 +98,13 @@ export class Holder {
   }
 
   noteArrival({ ip, port, isNewConnection }: Arrival, nowMs: number): void {
-    for (const watch of this.#at(ip)) {
+    const watches = this.#at(ip);
+    const mayBeCdn = watches.some((watch) => watch.path.port === port && !hasVerdict(watch, 'reached'));
+    for (const watch of watches) {
       const isOwn = watch.path.port === port;
-      // Port 80 often only redirects to a TLS port, so its clients are not served without that.
-      if (!isOwn && watch.path.isSecure) continue;
+      // Port 80 often only redirects to a TLS port, so its clients are not served without that. But if it admits no
+      // node either, a CDN may use nothing else.
+      if (!isOwn && watch.path.isSecure && !mayBeCdn) continue;
       watch.silentSinceMs = Math.max(watch.silentSinceMs ?? 0, isNewConnection && !isOwn ? Infinity : nowMs);
       watch.isDead = false;
       // A firewall that drops all new connections still lets the existing ones work.
@@ -125,9 +133,10 @@ export class Holder {
     return [...this.#watches.values()].filter(({ path }) => path.ip === ip);
   }
 
-  /** A firewall that admits clients but no node explains the failed visits to all ports of the address. */
+  /** A firewall that admits clients but no node explains the failed visits to the other ports of the address. */
   #excuse(admitted: Watch, isCertain: boolean): void {
     for (const watch of hasVerdict(admitted, 'reached') ? [admitted] : this.#at(admitted.path.ip)) {
+      if (watch.path.isSecure && !admitted.path.isSecure) continue;
       watch.failingSinceMs = null;
       if (!isCertain) continue;
       this.#reached(watch);

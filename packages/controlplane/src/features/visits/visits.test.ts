@@ -115,6 +115,13 @@ it('never doubts the port that a CDN does not use, also when the CDN pauses', as
   expect(await network.wait(600)).toBe(false);
 });
 
+it('warns of a TLS port for which only clients of port 80 vouch, also when they pause', async () => {
+  const network = await closedAfterWorking({}, [PATH, SECURE]);
+  await network.wait(60, { isNewConnection: true, port: 80 });
+  await network.wait(600);
+  expect([network.holder.unreachable, network.holder.isDead(SECURE.key)]).toEqual([[SECURE], false]);
+});
+
 it('ends the problems of all ports with the first connection of a CDN that was quiet', async () => {
   const network = await closedAfterWorking({}, [PATH, SECURE]);
   expect(await network.wait(60)).toBe(true);
@@ -139,7 +146,7 @@ it('keeps reporting one port if a client is the first to find the other repaired
   await network.wait(1, { isNewConnection: true, port: 80 });
   network.openPorts = [80];
   await network.wait(60);
-  expect(network.holder.unreachable).toEqual([SECURE]);
+  expect([network.holder.unreachable, network.holder.isDead(SECURE.key)]).toEqual([[SECURE], true]);
 });
 
 it('takes a path for unreachable although existing connections are served, and for dead once they have ended', async () => {
