@@ -115,7 +115,7 @@ test('includes every writing route of the OpenAPI document', async () => {
   const relevant = routes.filter((route) => !OTHER_WRITES.some((pattern) => pattern.test(route)));
   expect(relevant.toSorted()).toEqual(Object.keys(WRITES).toSorted());
   // A pattern must not hide a new route.
-  expect(routes.length - relevant.length, 'the number of other writes').toBe(49);
+  expect(routes.length - relevant.length, 'the number of other writes').toBe(50);
 });
 
 test('no write changes what the visitors of an app get without naming it', async () => {
