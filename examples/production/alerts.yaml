@@ -23,7 +23,7 @@ groups:
           summary: The cluster has no working leader and refuses all changes
           description: Traffic continues with the last known state. Start the nodes that are down, and check their disks and the network between them. Nothing is lost.
 
-      # A node that was removed says nothing about the cluster.
+      # A removed node says nothing about the cluster, but up to 0.8.0 it calls that critical.
       - alert: FlotillaClientsFailing
         expr: max by (job) (flotilla_problems{severity="critical", code!~"no-quorum|node-removed"}) > 0
         for: 30s

@@ -42,6 +42,10 @@ async function decommission(node: ClusterNode, through: ClusterNode, traffic: Tr
     const { body } = await node.call('GET', '/ready');
     return (body.reasons as string[]).join().includes('removed');
   });
+  await waitFor(`${node.id} to list its removal as a warning`, async () => {
+    const { code, stdout } = await flotilla(['problems', '--server', node.api]);
+    return code === 1 && stdout.includes('node-removed');
+  });
   expect(await node.process.end('SIGTERM')).toEqual({ code: 0, signal: null });
 }
 

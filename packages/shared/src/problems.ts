@@ -130,5 +130,16 @@ export const compareProblems = problemOrder((code) =>
   CLIENT_CODES.includes(code) ? CLIENT_CODES.indexOf(code) : CLIENT_CODES.length + PROBLEM_CODES.indexOf(code),
 );
 
+/** Groups the problems whose chains of causes have the same end. The groups and their members keep the given order. */
+export function groupProblems<T extends Pick<Problem, 'id' | 'causeId'>>(problems: readonly T[]): [T, ...T[]][] {
+  const causes = new Map(problems.map(({ id, causeId }) => [id, causeId]));
+  const rootOf = ({ id }: T): string => {
+    const chain = [id];
+    for (let cause = causes.get(id); cause && !chain.includes(cause); cause = causes.get(cause)) chain.push(cause);
+    return chain.at(-1) ?? id;
+  };
+  return [...Map.groupBy(problems, rootOf).values()] as [T, ...T[]][];
+}
+
 /** True for the problems that follow from the requests of a site. */
 export const isAboutTraffic = (code: string): boolean => code === 'site-failing' || code === 'clients-giving-up';

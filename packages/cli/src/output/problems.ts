@@ -12,14 +12,23 @@ export const paintSeverity = (severity: JournalEntry['severity'], text: string):
 
 export const nextCommand = ({ next }: Problem): string => next.replace(/^flotilla(?= )/, FLOTILLA);
 
-export function problemText(problem: Problem): string {
+/** Formats a group from `groupProblems` as one problem, with the commands for its worst member and for its cause. */
+export function problemText(
+  [problem, ...related]: readonly [Problem, ...Problem[]],
+  relatedMaxCount = Infinity,
+): string {
+  const commands = new Set([problem, ...related.filter(({ causeId }) => causeId === null)].map(nextCommand));
   const { severity, summary, effect, since, code } = problem;
   const age = duration(Math.max(0, Date.now() - Date.parse(since)));
   return [
     paintSeverity(severity, oneLine(`${severity}: ${summary}`)),
     `  ${oneLine(effect)}`,
+    ...related
+      .slice(0, relatedMaxCount)
+      .map((other) => `  related: ${oneLine(other.summary)} ${colors.dim(oneLine(`(${other.code})`))}`),
+    ...(related.length > relatedMaxCount ? [`  related: ${related.length - relatedMaxCount} more`] : []),
     `  ${colors.dim(oneLine(`${code}, since ${localTime(since)} (${age})`))}`,
-    `  ${colors.bold('next:')} ${oneLine(nextCommand(problem))}`,
+    ...commands.values().map((command) => `  ${colors.bold('next:')} ${oneLine(command)}`),
   ].join('\n');
 }
 

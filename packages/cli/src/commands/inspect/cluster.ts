@@ -8,6 +8,7 @@ import {
   type NodeStatus,
   oneLine,
   type StickySession,
+  groupProblems,
 } from '@flotilla/shared';
 import { type ApiClient, ApiError, LOCAL_READ, type MayLack, type Query } from '../../client/index.ts';
 import { apiCommand, apiContext, numberBetween } from '../../command-base/index.ts';
@@ -173,12 +174,13 @@ const LISTED_PROBLEMS_COUNT = 5;
 
 async function showProblems(client: ApiClient, { list, gap }: FoundProblems, { warnings }: NodeStatus): Promise<void> {
   const { items = [], omittedCount = 0 } = list ?? {};
-  const listed = items.slice(0, LISTED_PROBLEMS_COUNT);
-  for (const problem of listed) show(problemText(problem));
-  const restCount = items.length - listed.length + omittedCount;
+  const groups = groupProblems(items);
+  const listed = groups.slice(0, LISTED_PROBLEMS_COUNT);
+  for (const group of listed) show(problemText(group, LISTED_PROBLEMS_COUNT));
+  const restCount = groups.length - listed.length + omittedCount;
   if (restCount > 0) show(`… and ${restCount} more. To list them: ${FLOTILLA} problems`);
   const others = [
-    ...warnings.filter((warning) => !isQuoted(warning, listed)),
+    ...warnings.filter((warning) => !isQuoted(warning, listed.flat())),
     ...(list === null ? await describePoolsDown(client, await findPoolsDown(client)) : []),
   ];
   for (const warning of others) show(colors.yellow(`warning: ${warning}`));

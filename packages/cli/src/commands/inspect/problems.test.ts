@@ -4,7 +4,7 @@ import { runInThread } from '../../testing/index.ts';
 import { serve, serveResets } from '../../testing/stub-api.ts';
 
 const problem = (severity: string, summary = 'Pool api is down.') => ({
-  id: 'pool-down:api',
+  id: `pool-down:${severity}`,
   code: 'pool-down',
   severity,
   since: '2026-01-31T09:00:00.000Z',
@@ -41,6 +41,7 @@ it.each([
   ['an incomplete list', list([], false), 3, 'UNKNOWN: problems may be missing'],
   ['a warning in an incomplete list', list([problem('warning')], false), 3, 'UNKNOWN: Pool api is down'],
   ['a critical problem in an incomplete list', list([problem('critical')], false), 2, 'CRITICAL: Pool api is down'],
+  ['its removal', list([{ ...problem('warning', 'Removed.'), code: 'node-removed' }], false), 1, 'WARNING: Removed'],
   ['no list', null, 3, "UNKNOWN: this node's version does not list problems"],
 ])('gives Nagios an exit code and a summary if the node reports %s', async (_, found, code, start) => {
   const server = await serveNode(found);
@@ -50,6 +51,20 @@ it.each([
   expect([quiet.code, quiet.stdout === '']).toEqual([code, code === 0]);
   const json = await run(server, 'problems', '--output', 'json');
   expect([json.code, JSON.parse(json.stdout).state]).toEqual([code, start.split(':')[0]?.toLowerCase()]);
+});
+
+it('shows and counts the problems with one cause as one, and keeps them apart in JSON', async () => {
+  const pool = { ...problem('warning'), causeId: null };
+  const site = { ...problem('critical', 'Shop fails.'), id: 'site', causeId: pool.id, next: 'flotilla failures' };
+  const backend = { ...problem('warning', 'Backend b1 is down.'), id: 'backend', causeId: pool.id };
+  const server = await serveNode(list([site, pool, backend]));
+  const { stdout } = await run(server, 'problems');
+  expect(stdout.split('\n\n')).toEqual([
+    'CRITICAL: Shop fails (1 critical)',
+    expect.stringMatching(/^critical: Shop[^]*related: Pool api.*\n.*related: Backend b1[^]*failures\n.*health\n$/),
+  ]);
+  expect((await run(server, 'status')).stdout.match(/^(critical|warning):/gm)).toEqual(['critical:']);
+  expect(JSON.parse((await run(server, 'problems', '-o', 'json')).stdout).items).toHaveLength(3);
 });
 
 it.each([[[]], [['--loud']], [['extra']], [['--output', 'xml']], [['--ca', '/nonexistent']]])(

@@ -1,6 +1,6 @@
 /** `flotilla problems`: what is wrong now. Its first line and its exit code are those of a Nagios plug-in. */
 import type { Command } from 'commander';
-import { type ApiResponse, oneLine, PROBLEM_SEVERITIES, worstSeverity } from '@flotilla/shared';
+import { type ApiResponse, groupProblems, oneLine, PROBLEM_SEVERITIES, worstSeverity } from '@flotilla/shared';
 import { CliError } from '../../cli-error.ts';
 import { apiCommand, apiContext } from '../../command-base/index.ts';
 import { examples, FLOTILLA } from '../../invocation.ts';
@@ -42,7 +42,8 @@ async function runProblems({ quiet = false, output }: Options, command: Command)
     process.exitCode = EXIT_CODES[state];
     if (quiet && state === 'ok') return;
     const rest = list.omittedCount > 0 ? [`… and ${list.omittedCount} more`] : [];
-    const text = [firstLine(state, summaryOf(list)), ...list.items.map(problemText), ...rest].join('\n\n');
+    const texts = groupProblems(list.items).map((group) => problemText(group));
+    const text = [firstLine(state, summaryOf(list)), ...texts, ...rest].join('\n\n');
     showDone(output, text, { state, ...list });
   } catch (error) {
     showUnknown(output, problemsError(error));
@@ -54,14 +55,16 @@ function stateOf({ items, isComplete }: List): State {
   const worst = worstSeverity(items);
   // Nothing that is missing could be worse.
   if (worst === 'critical') return worst;
-  if (!isComplete) return 'unknown';
+  // A removed node will never know the cluster's problems again, and must page nobody.
+  if (!isComplete && items[0]?.code !== 'node-removed') return 'unknown';
   return worst === 'warning' ? worst : 'ok';
 }
 
 function summaryOf(list: List): string {
   const { items, omittedCount } = list;
+  const groups = groupProblems(items);
   const counts = PROBLEM_SEVERITIES.flatMap((severity) => {
-    const { length } = items.filter((problem) => problem.severity === severity);
+    const { length } = groups.filter(([worst]) => worst.severity === severity);
     return length === 0 ? [] : `${length} ${severity}${severity === 'warning' && length > 1 ? 's' : ''}`;
   });
   if (omittedCount > 0) counts.push(`${omittedCount} more`);

@@ -1,5 +1,5 @@
 /** Turns a message into the body and header fields of a request for each kind of receiver. */
-import { compareProblems, type Problem, worstSeverity } from '@flotilla/shared';
+import { compareProblems, groupProblems, type Problem, worstSeverity } from '@flotilla/shared';
 import type { WebhookConfig } from '@flotilla/shared/schema';
 import type { EndedProblem, Message } from './state/tables.ts';
 import { plainLine } from './text.ts';
@@ -10,6 +10,7 @@ const TEXT_MAX_BYTES = 2_000;
 const ITEMS_MAX_BYTES = TEXT_MAX_BYTES - 500;
 /** Even in base64, this stays below ntfy's limit of 1 KB. */
 const TITLE_MAX_CHARS = 120;
+const RELATED = 'Related: ';
 const ZERO_WIDTH_SPACE = '\u200b';
 
 /** ntfy's priorities range from 1 to 5, and these tags are shown as emojis. */
@@ -79,7 +80,7 @@ function titleOf(notification: Notification): string {
   const first = problems[0] ?? ended[0];
   if (first === undefined)
     return plainLine(`[${cluster}] ${testFrom === undefined ? 'No problems' : 'Test'}`, TITLE_MAX_CHARS);
-  const moreCount = problems.length + ended.length + omittedCount + omittedEndedCount - 1;
+  const moreCount = groupProblems(problems).length + groupProblems(ended).length + omittedCount + omittedEndedCount - 1;
   const more = moreCount > 0 ? ` (+${moreCount} more)` : '';
   const label = problems.length > 0 ? first.severity.toUpperCase() : 'ENDED';
   return plainLine(`[${cluster}] ${label}: ${first.code} ${first.subject}`, TITLE_MAX_CHARS - more.length) + more;
@@ -91,12 +92,20 @@ function textOf(notification: Notification, escape: Escape): string {
   const parts: string[] = [];
   if (testFrom !== undefined) parts.push(`This is a test from node ${testFrom}.`);
   if (droppedCount > 0) parts.push(`Earlier messages that could not be delivered: ${droppedCount}.`);
-  const items = [...problems.map(problemText), ...ended.map(endedText)].map(escape);
+  const items = [...itemsOf(problems, problemText), ...itemsOf(ended, endedText)].map(escape);
   let bytes = 0;
   const shown = items.filter((item) => (bytes += Buffer.byteLength(item) + 2) <= ITEMS_MAX_BYTES);
   const moreCount = items.length - shown.length + omittedCount + omittedEndedCount;
   const more = moreCount > 0 ? [`Not shown: ${moreCount}. See: flotilla problems`] : [];
-  return [...parts, ...shown, ...more, `Message ${id}`].join('\n\n');
+  return [...parts, ...shown, ...more, `Message ${id}`].join('\n\n').replaceAll(`\n\n${RELATED}`, `\n${RELATED}`);
+}
+
+/** A group reads as one problem. Its other members are items of their own, so that a large group can be cut short. */
+function itemsOf<T extends Problem>(problems: readonly T[], format: (problem: T) => string): string[] {
+  return groupProblems(problems).flatMap(([worst, ...related]) => [
+    format(worst),
+    ...related.map(({ summary }) => RELATED + summary),
+  ]);
 }
 
 /** A title that needs much escaping can exceed its room. */

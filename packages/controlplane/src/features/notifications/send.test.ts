@@ -95,6 +95,14 @@ it('names a failing site in the title, before its cause', () => {
   expect(JSON.parse(body).title).toContain('CRITICAL: site-failing shop.test');
 });
 
+it('shows and counts the problems with one cause as one', () => {
+  const effects = ['site-failing:shop.test', 'backend-down:api/b1'].map((id) => problem(id, { causeId: POOL.id }));
+  const { headers, body } = formatPayload('ntfy', about(POOL, ...effects));
+  expect(headers['x-title']).toBe('[prod] CRITICAL: site-failing shop.test');
+  expect(body).toMatch(/^CRITICAL: .*\nSince: .*\nNext: .*\nRelated: .*\nRelated: .*\n\nMessage m-1$/);
+  expect(JSON.parse(formatPayload('json', about(POOL, ...effects)).body).problems).toHaveLength(3);
+});
+
 it.each(WEBHOOK_FORMATS.filter((format) => format !== 'heartbeat'))(
   'posts %s with its id, and with the credentials of the URL',
   async (format) => {

@@ -20,7 +20,7 @@ const NONE = 'Clients notice nothing.';
 
 export const DEFAULTS: Readonly<Record<ProblemCode, Defaults>> = {
   'no-quorum': critical('doctor', 'Changes are refused, and the nodes serve clients with their last state.'),
-  'node-removed': critical('status', 'Its state is outdated, so query a member instead.'),
+  'node-removed': warning('status', 'Its state is outdated, so query a member instead.'),
   'site-failing': critical('failures', 'Clients get errors.'),
   'clients-giving-up': warning('failures', 'Clients leave without a response.'),
   'address-without-holder': critical('steering', 'Clients cannot connect to it.'),
