@@ -305,8 +305,9 @@ it('shifts, routes and deploys an app with two hosts', async () => {
   await run(0, 'weight', 'pair-next/b3', '100');
   expect(await run(1, 'delete', 'route', 'web/pair')).toContain('app pair has one for each of its hosts');
   const gone = ['route', 'web/gone', '{ match: { host: pair.test, path: /gone }, respond: { status: 410 } }'];
-  expect(await run(1, ...gone)).toContain('add --change-apps pair');
-  expect(await run(0, ...gone, '--change-apps', 'pair')).toContain('This changes app pair');
+  const taken = ['route', 'web/taken', '{ match: { host: pair.test }, respond: { status: 410 } }'];
+  expect(await run(1, ...taken)).toContain('add --change-apps pair');
+  expect(await run(0, ...gone)).toContain('This changes app pair');
   expect(await visit('pair.test', '/gone')).toBe(410);
   expect(await apply(1, fileOf('pair', { hosts, pools }))).toContain('/gone');
   await apply(0, fileOf('pair', { hosts, pools }), '--overwrite');

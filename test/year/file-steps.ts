@@ -60,7 +60,7 @@ export async function applySpec(site: Site, spec: Spec): Promise<void> {
 export async function undo(site: Site, previous: Spec, way: string, graceMs: number): Promise<void> {
   site.allow({ spec: { ...previous, certificate: site.spec.certificate, ca: site.spec.ca } });
   site.allow({ spec: previous });
-  const result = way === 'rollback' ? await site.run('rollback', '--app', site.name, ...site.confirmations) : null;
+  const result = way === 'rollback' ? await site.run('rollback', '--app', site.name, '--yes') : null;
   // A second rollback would undo the first, so a person who does not know whether it has worked applies the file.
   if (result === null || (result.code !== 0 && result.wasDisturbed)) await site.runPipeline('--overwrite');
   else succeeded('rollback', result);

@@ -15,10 +15,6 @@ export const KNOWN_FAULTS: Readonly<Record<string, (violation: Violation) => boo
     it.app?.spec.certificate === 'ordered' &&
     /anna.* fails with .*cert/.test(it.text),
   'an app keeps an upload that its file no longer names': (it) => /the CA "own" instead of/.test(it.text),
-  "a change of a shared listener's deny is refused": (it) =>
-    it.app === null &&
-    /deny/.test(`${it.step.name} ${it.step.options[0]}`) &&
-    /CONFLICT.*this would change/.test(it.text),
   "a team's write makes the admin's cluster file fail": (it) =>
     it.app === null &&
     isIn(it, 'apply the cluster file') &&
@@ -32,7 +28,6 @@ export const KNOWN_FAULTS: Readonly<Record<string, (violation: Violation) => boo
     isIn(it, 'remove through the API') &&
     it.step.options[0] === 'keep' &&
     /although the host was removed/.test(it.text),
-  'a team cannot take its own host from a default route': (it) => /from a route for all hosts/.test(it.text),
 
   // ---- pools ----
   'a pool drops servers that work if DNS returns only some of them': (it) =>

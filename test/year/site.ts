@@ -248,11 +248,7 @@ export class Site implements Person {
     if (!this.log.some((line) => line.endsWith(text)))
       this.note(`the file ${hash('sha1', text).slice(0, 4)} is ${text}`);
     const path = this.company.services.file(`${this.name}-${hash('sha1', text).slice(0, 4)}.json`, text);
-    return [path, ...this.confirmations];
-  }
-
-  get confirmations(): string[] {
-    return ['--yes', ...(this.company.hasDefaultRoute ? ['--take-over'] : [])];
+    return [path, '--yes'];
   }
 
   /** Issues a certificate for the next upload, and returns its serial number. */

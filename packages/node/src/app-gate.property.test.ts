@@ -1,6 +1,6 @@
 /**
- * Several authors use every writing route of the API at random. Whatever they do without naming an app, the router of the
- * data plane must give that app's visitors the same answers, certificate and protection as before.
+ * Several authors use every writing route of the API at random. If the router of the data plane gives the visitors of an app
+ * that a write does not name other answers, the result must list the app, and they must keep its hosts, login and certificate.
  */
 // oxlint-disable vitest/no-standalone-expect -- the rule does not recognize functions as helpers of tests
 import { TestCluster, type TestNode } from '@flotilla/controlplane/testing';
@@ -51,6 +51,9 @@ function answerOf(snapshot: RoutingSnapshot, site: string, [address, port]: read
   return {
     // A program that replaces the whole configuration can leave the route of an app behind a default route.
     isOwn: listener.routes.some(({ match }) => match.host === site) && matched?.host !== null,
+    isMain: path === '/' && !site.startsWith('*'),
+    isCertificateValid: (withName(host) ?? withName(host.replace(/^[^.]+/, '*'))) !== undefined,
+    ownFilters: applied.filter((name) => name === 'basic-auth'),
     action: [action?.type, ...pools.map(({ pool }) => pool)],
     backends: ownPools.flatMap(({ backends }) => backends.map((backend) => backend.port)),
     protection: [listener.protocol, listener.allow, applied, applied.includes('basic-auth') && snapshot.secrets],
@@ -93,19 +96,20 @@ async function step(world: World, route: string, seen: Set<string>): Promise<voi
     if (names.includes(name) || hosts[0]?.host !== HOSTS[name]![0]) continue;
     const [old, now] = [answersOf(before, name), answersOf(node.thread.snapshot!, name)];
     const ofApp = (answers: typeof old) => answers.filter((_, at) => old[at]?.isOwn);
-    // A whole document can also renew a certificate or rotate a secret.
-    const withoutRenewals = (answers: typeof old) =>
-      ofApp(answers).map(
-        (answer) => answer && { ...answer, certificate: '', protection: answer.protection.slice(0, -1) },
-      );
-    const comparable = reported.includes(name) ? withoutRenewals : ofApp;
-    if (reported.includes(name) && isException) {
-      seen.add(`${route}: reported`);
-      continue;
-    }
-    expect(comparable(now), `${name} after ${context}`).toEqual(comparable(old));
+    if (reported.includes(name)) seen.add(`${route}: reported`);
+    else expect(ofApp(now), `${name} after ${context}`).toEqual(ofApp(old));
+    const lost = old.filter((answer, at) => answer?.isOwn && isLoss(answer, now[at]));
+    expect(isException ? [] : lost, `${name} after ${context}`).toEqual([]);
   }
 }
+
+type Answer = NonNullable<ReturnType<typeof answerOf>>;
+
+const isLoss = (old: Answer, now: Answer | null | undefined): boolean =>
+  !now ||
+  (old.isMain && old.action.join() !== now.action.join()) ||
+  (old.isCertificateValid && !now.isCertificateValid) ||
+  (now.backends.length > 0 && old.ownFilters.some((filter) => !now.ownFilters.includes(filter)));
 
 test('includes every writing route of the OpenAPI document', async () => {
   const { paths } = await succeed('GET', '/openapi.json');
@@ -118,7 +122,7 @@ test('includes every writing route of the OpenAPI document', async () => {
   expect(routes.length - relevant.length, 'the number of other writes').toBe(50);
 });
 
-test('no write changes what the visitors of an app get without naming it', async () => {
+test('no write takes anything from an app without naming it, or changes it without listing it', async () => {
   const seen = new Set<string>();
   for (const seed of seeds({ few: 2, many: 200, kept: [1, 2, 3, 4, 5, 6] })) {
     const random = seededRandom(seed);

@@ -45,7 +45,7 @@ export function withLimitOptions(command: Command): Command {
   return command
     .option(
       '--change-apps <list>',
-      'the apps that this may change although it does not name them, separated by commas, or * for all',
+      'the apps that may lose a host, route, login or certificate, separated by commas, or * for all',
     )
     .option('--max-latency <time>', `more responses that take longer count as harm: ${LATENCIES.join(', ')}`, latency)
     .option('--max-4xx <percent>', 'a rise of 4xx responses above this share counts as harm', percent)

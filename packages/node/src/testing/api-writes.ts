@@ -36,7 +36,7 @@ export interface Write {
   readonly headers?: Readonly<Record<string, string>>;
   /** The apps that the author means to change. */
   readonly names?: readonly string[];
-  /** True if the write may change apps without a decision, such as a rollback. It must still report them. */
+  /** True if the write may take from apps without a decision, such as a rollback. It must still report them. */
   readonly isException?: boolean;
 }
 
@@ -132,13 +132,12 @@ function appWrite(world: World, rest: string): Write {
 async function certificateWrite({ pick }: World): Promise<Write> {
   const [name, owner] = [pick([...APPS, 'fallback']), pick(APPS)];
   const body = await certificateFor(HOSTS[pick([name, owner])] ?? ['other.test'], pick([0, 1]));
-  return { path: `/v1/certificates/${name}`, body, isException: true };
+  return { path: `/v1/certificates/${name}`, body };
 }
 
 const secretWrite = ({ pick }: World): Write => ({
   path: '/v1/secrets/staff',
   body: { value: `${pick(['ann', 'bob'])}:{SHA}x` },
-  isException: true,
 });
 
 const DECISIONS = '?takeOver=true&edits=overwrite';
@@ -202,7 +201,7 @@ export const WRITES: Readonly<Record<string, (world: World) => Write | Promise<W
     return {
       path: '/v1/shifts?guardMs=3600000',
       body: { route, to: 'next', steps: [100] },
-      names: route ? [route] : [],
+      names: route ? [route] : APPS,
     };
   },
   async 'PUT /v1/apps/{name}'(world) {

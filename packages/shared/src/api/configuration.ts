@@ -62,7 +62,9 @@ export const detail = object({ path: string('For example `pools[0].backends[2].a
 const AffectedAppSchema = object({
   name: string(),
   effects: strings('What changes for its visitors. Only the first few are listed.'),
-  needsDecision: boolean('In a dry run: the write is refused unless `changeApps` lists the app.'),
+  needsDecision: boolean(
+    'In a dry run: the app would lose something, so the write is refused unless `changeApps` lists the app.',
+  ),
 });
 export type AffectedApp = Static<typeof AffectedAppSchema>;
 

@@ -31,33 +31,62 @@ beforeEach(() => {
 it('says what an old cluster file would take from an app, and applies it only with a decision that lists the app', () => {
   log.apply(appOf('shop', { ...LOGIN, hosts: ['shop.test', 'www.test'] }));
   const file = clusterWith([{ match: { host: 'shop.test' }, pool: 'old' }]);
-  expect(refusalOf(() => log.applyCluster(file, 'blog'))).toContain(
-    'app shop: http://shop.test gets pool old instead of pool shop, and loses its filter basic-auth',
+  expect(refusalOf(() => log.applyCluster(file, 'blog'))).toMatch(
+    /app shop: http:\/\/shop.test loses a route[^]*loses a login[^]*gets pool old instead of pool shop/,
   );
   log.applyCluster(file, 'blog,shop');
   expect(routesOf(log).map(({ match, pool }) => `${match.host} ${pool}`)).toEqual(['shop.test old', 'www.test shop']);
 });
 
-it.for<[string, object, boolean]>([
-  ['a limit', { maxConnections: 50 }, false],
-  ['a default route', { routes: [{ pool: 'old' }] }, false],
-  ['another site', { routes: [{ match: { host: 'other.test' }, pool: 'old' }] }, false],
-  ['an expression for other hosts', { routes: [{ match: { hostRegex: '^pr-' }, pool: 'old' }] }, false],
-  ['an expression for its host', { routes: [{ match: { hostRegex: '^sh' }, respond: { status: 403 } }] }, true],
-  ['another name', { name: 'web' }, false],
-  ['an address rule', { allow: ['10.0.0.0/8'] }, true],
-  ['a trusted proxy', { trustedProxies: ['0.0.0.0/0'] }, true],
-  ['a refusal for all hosts', { routes: [{ match: { pathPrefix: '/.git' }, respond: { status: 404 } }] }, true],
-  ['another port', { port: 81 }, true],
-])('a cluster file that gives the listener of an app %s: decision %#', ([_name, fields, isNeeded]) => {
+const outcomeOf = (write: () => { affectedApps: readonly object[] }): string => {
+  let listed = 0;
+  const refusal = refusalOf(() => (listed = write().affectedApps.length));
+  return refusal === 'accepted' ? (listed > 0 ? 'listed' : 'unaffected') : refusal;
+};
+
+it.for<[string, string, object]>([
+  ['a default route', 'unaffected', { routes: [{ pool: 'old' }] }],
+  ['another site', 'unaffected', { routes: [{ match: { host: 'other.test' }, pool: 'old' }] }],
+  ['an expression for other hosts', 'unaffected', { routes: [{ match: { hostRegex: '^pr-' }, pool: 'old' }] }],
+  ['another name', 'unaffected', { name: 'web' }],
+  ['a limit', 'listed', { maxConnections: 50 }],
+  ['an address rule', 'listed', { allow: ['10.0.0.0/8'] }],
+  ['a filter', 'listed', LOGIN],
+  ['a trusted proxy', 'listed', { trustedProxies: ['0.0.0.0/0'] }],
+  ['a refusal for all hosts', 'listed', { routes: [{ match: { pathPrefix: '/.git' }, respond: { status: 404 } }] }],
+  ['another port', 'http://shop.test is no longer served', { port: 81 }],
+])('a cluster file that gives the listener of an app %s: %s', ([_name, outcome, fields]) => {
   log.apply(appOf('shop'));
-  expect(refusalOf(() => log.applyCluster(clusterWith([], fields))).includes('app shop')).toBe(isNeeded);
+  expect(outcomeOf(() => log.applyCluster(clusterWith([], fields)))).toContain(outcome);
+  expect(outcomeOf(() => log.applyCluster(clusterWith([])))).not.toContain('loses');
 });
 
-it('takes a route as an edit only if it has the name of a route of the app, or its pool', () => {
-  log.apply(appOf('shop'));
+it('refuses to remove an access rule from the listener of an app, but not to add one', () => {
+  log.apply(appOf('shop', { httpPort: 81, plainHttp: true, listener: { deny: ['10.0.0.1'] } }));
+  const patch = (deny: string[]) =>
+    log.write({ type: 'resource.patch', kind: 'listener', name: 'shop', patch: { deny } });
+  expect(outcomeOf(() => patch(['10.0.0.1', '10.0.0.2']))).toBe('listed');
+  expect(outcomeOf(() => patch(['10.0.0.2']))).toContain('loses a login or access rule');
+});
+
+it.for<[object, object, string]>([
+  [{}, { pool: 'old' }, 'listed'],
+  [LOGIN, { respond: { status: 410 } }, 'listed'],
+  [LOGIN, { pool: 'old', ...LOGIN }, 'listed'],
+  [LOGIN, { pool: 'old' }, 'loses a login'],
+  [{ routes: [{ match: { pathPrefix: '/cart/admin' }, respond: { status: 404 } }] }, { pool: 'old' }, 'access rule'],
+  [{ routes: [{ match: { pathPrefix: '/cart/api' } }] }, { pool: 'old' }, 'loses a route'],
+])('ahead of an app with %j, the route %j: %s', ([fields, route, outcome]) => {
+  log.apply(appOf('shop', fields));
+  const routes = [{ match: { host: 'shop.test', pathPrefix: '/cart' }, ...route }, ...routesOf(log)];
+  expect(
+    outcomeOf(() => log.write({ type: 'resource.patch', kind: 'listener', name: 'http', patch: { routes } })),
+  ).toContain(outcome);
+});
+
+it('takes a route as an edit if it has the name of a route of the app, or its pool', () => {
+  log.apply(appOf('shop', LOGIN));
   const match = { host: 'shop.test', pathPrefix: '/cart' };
-  expect(refusalOf(() => putRoute('cart', { match, pool: 'old' }))).toContain('shop.test gets other routes');
   putRoute('cart', { match, pool: 'shop' });
   putRoute('cart', { match, pool: 'old' });
   expect(log.describe('shop').isEdited).toBe(true);
@@ -69,34 +98,34 @@ it('names the apps of a rotated secret and of a renewed certificate, and refuses
     { name: 'blog', effects: ['http://blog.test uses a new value of secret staff'], needsDecision: false },
   ]);
   expect(put('certificate', 'shop', renewed).affectedApps).toMatchObject([{ name: 'shop' }]);
-  expect(refusalOf(() => put('certificate', 'shop', other))).toContain('which is not valid for it');
-  expect(refusalOf(() => put('certificate', 'shop', { acme: { ...ACME, domains: ['shop.test'] } }))).toContain(
-    'another CA',
-  );
+  expect(refusalOf(() => put('certificate', 'shop', other))).toContain('loses its valid certificate');
+  expect(outcomeOf(() => put('certificate', 'shop', { acme: { ...ACME, domains: ['shop.test'] } }))).toBe('listed');
 });
 
 it.for<[string, number]>([
   ['has expired', -7],
   ['is not valid yet', 7],
-])('refuses as a renewal a certificate that %s', async ([fault, days]) => {
+])('refuses as a renewal a certificate that %s', async ([_fault, days]) => {
   log.apply(appOf('shop', { certificates: [shop] }));
   vi.useFakeTimers({ toFake: ['Date'], now: Date.now() + days * DAY_MS });
   const certificate = await certificateOf('shop', 'shop.test');
   vi.useRealTimers();
-  expect(refusalOf(() => put('certificate', 'shop', certificate))).toContain(`certificate shop, which ${fault}`);
+  expect(refusalOf(() => put('certificate', 'shop', certificate))).toContain('loses its valid certificate');
 });
 
-it('needs a decision to remove a virtual address at which an app is served, but not to add one', () => {
+it('lists the apps that were served at a removed virtual address', () => {
   log.apply(appOf('shop'));
   log.applyCluster({ ...clusterWith([]), steering: { addresses: [{ name: 'public', address: '10.0.0.9/24' }] } });
-  expect(refusalOf(() => log.applyCluster(clusterWith([])))).toContain('shop.test at 10.0.0.9 is no longer served');
+  expect(log.applyCluster(clusterWith([])).affectedApps[0]?.effects).toEqual([
+    'http://shop.test at 10.0.0.9 is no longer served',
+  ]);
 });
 
 it('reports for a day that an app has taken a name from the wildcard of another', () => {
   log.apply(appOf('early', { hosts: ['early.saas.test'] }));
   log.apply(appOf('tenants', { hosts: ['*.saas.test'] }));
   expect(takenHosts(log.state)).toEqual([]);
-  log.apply(appOf('acme', { hosts: ['acme.saas.test'] }), { changeApps: 'tenants' });
+  log.apply(appOf('acme', { hosts: ['acme.saas.test'] }));
   const { meta } = log.state;
   expect(takenHosts(log.state)).toMatchObject([{ summary: expect.stringContaining('*.saas.test of app tenants') }]);
   expect(takenHosts({ ...log.state, meta: { ...meta, logTimeMs: meta.logTimeMs + DAY_MS } })).toEqual([]);
@@ -111,19 +140,30 @@ it('needs a decision for a file that leaves an app none of its hosts', () => {
 });
 
 it.for<[object, string, string]>([
-  [{ pool: 'old' }, 'shop.test', 'shop.test from a route for all hosts of listener http'],
-  [{ pool: 'old' }, '*.shop.test', '*.shop.test from a route for all hosts of listener http'],
-  [{ match: { host: '*.test' }, respond: { status: 200 } }, 'shop.test', 'from the route for *.test'],
-  [{ respond: { status: 404 } }, 'shop.test', 'accepted'],
-  [{ match: { hostRegex: '^pr-' }, pool: 'old' }, 'shop.test', 'accepted'],
-  [{ match: { hostRegex: '^pr-' }, pool: 'old' }, 'pr-1.test', 'from a route for ^pr- of listener http'],
-  [{ pool: 'old' }, 'shop.localhost', 'accepted'],
+  [{ pool: 'old' }, 'shop.test', 'accepted'],
+  [{ match: { host: '*.test' }, pool: 'old' }, 'shop.test', 'accepted'],
+  [{ respond: { status: 403 } }, 'shop.test', 'accepted'],
+  [{ match: { hostRegex: '^pr-' }, pool: 'old', ...LOGIN }, 'shop.test', 'accepted'],
+  [{ match: { hostRegex: '^pr-' }, pool: 'old', ...LOGIN }, 'pr-1.test', 'pr-1.test from behind a login'],
+  [{ pool: 'old', ...LOGIN }, '*.shop.test', '*.shop.test from behind a login'],
+  [{ match: { host: '*.test' }, pool: 'old', ...LOGIN }, 'shop.test', 'shop.test from behind a login'],
+  [{ match: { host: '*.test' }, respond: { status: 403 } }, 'shop.test', 'shop.test from behind a login'],
 ])('behind the route %j, a new app for %s: %s', ([route, host, text]) => {
   log.applyCluster(clusterWith([route]));
   const file = appOf('shop', { hosts: [host] });
   expect(refusalOf(() => log.apply(file))).toContain(text);
   log.apply(file, { takeOver: true });
   expect(log.apply(file).changed).toBe(false);
+});
+
+it('lets an exact host leave a wildcard or a default route with a login only if it keeps that login', () => {
+  log.applyCluster(clusterWith([{ pool: 'old', ...LOGIN }]));
+  const wild = appOf('wild', { hosts: ['*.test'], ...LOGIN });
+  log.apply(wild);
+  expect(refusalOf(() => log.apply(appOf('shop')))).toContain('app wild: http://shop.test loses a login');
+  log.apply(appOf('shop', LOGIN));
+  log.apply(appOf('blog'), { changeApps: 'wild' });
+  expect(refusalOf(() => log.apply([wild, appOf('wiki')]))).toContain('app wild: http://wiki.test loses a login');
 });
 
 it('takes the host and the containers of a label with takeOver, and reports the label as long as it has the host', () => {

@@ -1,16 +1,10 @@
-/** Refuses a write that changes an app without naming it. Every write of the configuration passes here, whatever its route. */
+/** Refuses a write by which an app that it does not name would lose something. Every write of the configuration passes here. */
 import { type AffectedApp, FlotillaError, isObject } from '@flotilla/shared';
 import { siteOf } from '@flotilla/shared/apps';
 import { ERRORS_MAX_COUNT } from '@flotilla/shared/schema';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import type { Intention } from '../configuration/index.ts';
-import {
-  type ConfigCommand,
-  type ConfigPlan,
-  type DeltaRows,
-  planConfigCommand,
-  routesWithKey,
-} from '../configuration/state/index.ts';
+import { type ConfigCommand, type DeltaRows, planConfigCommand, routesWithKey } from '../configuration/state/index.ts';
 import { type Effect, effectsOf } from './effects.ts';
 import type { Proposal } from './proposal.ts';
 import { keyOf, namesIn } from './state/rows.ts';
@@ -20,37 +14,27 @@ const EFFECTS_MAX_COUNT = 5;
 /** A longer list of apps is of no use in a hint. */
 const HINTED_MAX_COUNT = 20;
 
-interface Write extends Pick<Intention, 'changeApps' | 'isReplacement'> {
-  readonly isRollback?: boolean;
-}
-
-/** What needs no decision, although it names no app. The result still lists the apps. */
-const EXCEPTIONS: Readonly<Record<string, (effect: Effect, write: Write) => boolean>> = {
-  'rotating a secret or a CA bundle': ({ kind }) => kind === 'rotation',
-  'renewing a certificate for the same hosts': ({ kind }) => kind === 'renewal',
-  'a rollback of the cluster': (_, { isRollback }) => isRollback === true,
-  'a program that replaces the whole configuration on purpose': (_, { isReplacement }) => isReplacement === true,
-};
-
-function judge(state: ReadonlyState, plan: ConfigPlan, named: readonly string[], write: Write): AffectedApp[] {
-  const decided = new Set(write.changeApps?.split(','));
-  const isExcepted = (effect: Effect): boolean => Object.values(EXCEPTIONS).some((applies) => applies(effect, write));
-  const byApp = Map.groupBy(effectsOf(state, plan, new Set(named)), ({ app }) => app);
-  return Array.from(byApp, ([name, effects]) => {
-    const open = effects.filter((effect) => !isExcepted(effect));
-    const texts = [...new Set([...open, ...effects].map(({ text }) => text))];
-    const needsDecision = open.length > 0 && !decided.has(name) && !decided.has('*');
-    return { name, effects: texts.slice(0, EFFECTS_MAX_COUNT), needsDecision };
-  });
+/** Groups effects by app. `changeApps` lists the apps that may lose something. */
+export function affectedBy(effects: readonly Effect[], changeApps: string | undefined): AffectedApp[] {
+  const decided = new Set(changeApps?.split(','));
+  return Array.from(
+    Map.groupBy(effects, ({ app }) => app),
+    ([name, own]) => {
+      const losses = own.filter(({ isLoss }) => isLoss);
+      const texts = [...new Set([...losses, ...own].map(({ text }) => text))];
+      const needsDecision = losses.length > 0 && !decided.has(name) && !decided.has('*');
+      return { name, effects: texts.slice(0, EFFECTS_MAX_COUNT), needsDecision };
+    },
+  );
 }
 
 /** A command that is invalid, or whose precondition fails, affects nobody, because the state machine rejects it. */
 export function judgeCommand(state: ReadonlyState, command: ConfigCommand, intention: Intention): AffectedApp[] {
   const planned = planConfigCommand(state, command);
   if (!planned.ok) return [];
-  const keys = [...(intention.hosts ?? []).map((host) => keyOf('host', host)), ...keysOfRoute(state, command)];
-  const named = keys.flatMap((key) => state.appClaims.get(key) ?? []);
-  return judge(state, planned.plan, named, { ...intention, isRollback: command.type === 'config.rollback' });
+  const named = keysOfRoute(state, command).flatMap((key) => state.appClaims.get(key) ?? []);
+  const isForAll = command.type === 'config.rollback' || intention.isReplacement === true;
+  return affectedBy(effectsOf(state, planned.plan, new Set(named)), isForAll ? '*' : intention.changeApps);
 }
 
 /** The write of a route names an app if it has the name of one of the app's routes, or forwards to one of its pools. */
@@ -64,17 +48,14 @@ function keysOfRoute(state: ReadonlyState, command: ConfigCommand): string[] {
 }
 
 /** `rows` are those of the proposal's delta. */
-export function judgeProposal(
-  state: ReadonlyState,
-  proposal: Proposal,
-  rows: DeltaRows,
-  changeApps: string | undefined,
-): AffectedApp[] {
-  const { targets, document, restores } = proposal;
+export function effectsOfProposal(state: ReadonlyState, proposal: Proposal, rows: DeltaRows): Effect[] {
+  const { targets, apps, document, restores } = proposal;
   const planned = document === undefined ? rows : planConfigCommand(state, { v: 1, type: 'config.replace', document });
-  const named = targets.filter((target) => restores !== undefined || isSameSite(target));
+  // A directory has every app, so an app that it leaves unchanged is not named.
+  const isChanged = (at: number): boolean => document !== undefined || apps[at]?.change !== 'unchanged';
+  const named = targets.filter((target, at) => isChanged(at) && (restores !== undefined || isSameSite(target)));
   const names = named.flatMap(({ app, previous }) => previous?.name ?? app.app);
-  return planned.ok ? judge(state, planned.plan, names, { changeApps }) : [];
+  return planned.ok ? effectsOf(state, planned.plan, new Set(names)) : [];
 }
 
 /** A file that has none of the app's hosts is more likely a copy, or the file of another team with the same name. */

@@ -50,15 +50,16 @@ export class HostViews {
       .map((at) => this.#routes[at] as StoredRoute)
       .filter((route) => mayMatch(route, host));
     const { passed = [], ended = [] } = Object.groupBy(matching, (route) => (route.passthrough ? 'passed' : 'ended'));
+    if (passed.some((route) => !isConditional(route))) return passed;
     const mainAt = ended.findIndex((route) => !isConditional(route));
     return [...passed, ...(mainAt === -1 ? ended : ended.slice(0, mainAt + 1))];
   }
 }
 
-const regexes = new WeakMap<StoredRoute, Regex | null>();
+const regexes = new WeakMap<object, Regex | null>();
 
 /** A wildcard stands for many names, so any condition on the name may match one of them. */
-export function mayMatch(route: StoredRoute, host: string): boolean {
+export function mayMatch(route: { match: Pick<StoredRoute['match'], 'sni' | 'hostRegex'> }, host: string): boolean {
   const { sni, hostRegex } = route.match;
   if (host.startsWith('*')) return true;
   if (sni && ![host, ...widerHosts(host)].includes(sni.toLowerCase())) return false;

@@ -19,7 +19,6 @@ const https = (routes: object[], tls: object, fields = {}) => ({
   ...fields,
 });
 const OLD = { name: 'old', backends: [{ id: 'b1', address: '127.0.0.1:1' }] };
-const FROM_WILD = { changeApps: 'wild' };
 
 let log: AppLog;
 beforeEach(() => void (log = new AppLog()));
@@ -89,10 +88,9 @@ describe('names', () => {
     ]);
   });
 
-  it('needs a decision to take a name from a wildcard app, and warns if a route ahead takes its requests', () => {
+  it('takes a name from a wildcard app, and warns if a route ahead takes its requests', () => {
     log.apply(appOf('wild', { hosts: ['*.test'] }));
-    expect(refusalOf(() => log.apply(appOf('shop')))).toContain('app wild: http://shop.test gets pool shop');
-    log.apply(appOf('shop'), FROM_WILD);
+    log.apply(appOf('shop'));
     log.must({
       type: 'resource.put',
       kind: 'route',
@@ -110,7 +108,7 @@ describe('names', () => {
     const backends = ['10.0.0.1:80'];
     const wiki = { app: 'wiki', hosts: ['wiki.example.com'], backends };
     log.apply({ app: 'wild', hosts: ['*.example.com'], backends });
-    log.apply(wiki, { changeApps: '*' });
+    log.apply(wiki);
     log.delete('wild');
     expect(log.apply(wiki).changed).toBe(false);
     expect([...log.state.certificates.keys()]).toEqual(['wildcard-example-com']);
@@ -118,8 +116,8 @@ describe('names', () => {
 
   it('warns if a wildcard app keeps the host on a port that the app does not use', () => {
     log.apply(appOf('wild', { hosts: ['*.test'], certificates: [wild] }));
-    expect(warningsOf(log.apply(appOf('shop'), FROM_WILD))).toContain('https://shop.test stays with app wild');
-    expect(warningsOf(log.apply(appOf('blog', { certificates: [blog] }), FROM_WILD))).not.toContain('stays with');
+    expect(warningsOf(log.apply(appOf('shop')))).toContain('https://shop.test stays with app wild');
+    expect(warningsOf(log.apply(appOf('blog', { certificates: [blog] })))).not.toContain('stays with');
     expect(warningsOf(log.apply(appOf('blog', { plainHttp: true })))).toContain(
       'https://blog.test stays with app wild',
     );
@@ -358,9 +356,9 @@ describe('a whole-cluster file', () => {
     expect(log.state.listeners.get('https')?.tls?.certificates).toEqual(['wild', 'shop']);
   });
 
-  it('cannot change a pool of an app that it does not contain, nor overwrite an app that was applied meanwhile', () => {
+  it('lists an app whose pool it changes, and cannot overwrite an app that was applied meanwhile', () => {
     log.apply(appOf('shop'));
-    expect(refusalOf(() => log.applyCluster({ pools: [{ name: 'shop' }] }))).toContain('pool shop gets other');
+    expect(log.applyCluster({ pools: [{ name: 'shop' }] }).affectedApps).toMatchObject([{ name: 'shop' }]);
     expect(log.run({ type: 'config.replace', document: {}, ifApps: '0.0' })).toMatchObject({ code: 'CONFLICT' });
   });
 

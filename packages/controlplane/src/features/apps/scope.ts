@@ -1,10 +1,12 @@
 /** Refuses a change of apps that exceeds the scope of the caller's token. `scope-file.ts` checks the fields of each file. */
-import type { AffectedApp, ErrorDetail, TokenScope } from '@flotilla/shared';
-import { type App, DEFAULT_PORTS, type Listener, mainPoolOf, siteOf } from '@flotilla/shared/apps';
+import type { ErrorDetail, TokenScope } from '@flotilla/shared';
+import { type App, DEFAULT_PORTS, type Listener, mainPoolOf, siteOf, widerHosts } from '@flotilla/shared/apps';
 import { DISCOVERED_DEFAULT_COUNT, ERRORS_MAX_COUNT } from '@flotilla/shared/schema';
 import { compileRouting, type ReadonlyState } from '../../state-machine/index.ts';
-import { outOfScope, SCOPE_LIMITS } from '../tokens/index.ts';
+import { matchesAny, outOfScope, SCOPE_LIMITS } from '../tokens/index.ts';
+import type { Effect } from './effects.ts';
 import { Holdings } from './holdings.ts';
+import { mayMatch } from './host-views.ts';
 import { within } from './parse.ts';
 import type { Proposal } from './proposal.ts';
 import { routeReferences } from './references.ts';
@@ -39,15 +41,16 @@ export function checkProposal(
   state: ReadonlyState,
   scope: TokenScope,
   proposal: Proposal,
-  affected: readonly AffectedApp[],
+  effects: readonly Effect[],
 ): void {
   const own = new Holdings(state, scope.apps);
   const { targets, delta } = proposal;
   checkFiles(state, scope, targets);
   const ofApp = (messages: readonly string[]): ErrorDetail[] =>
     [...new Set(messages)].map((message) => ({ path: 'app', message }));
+  const hosts = new Set(targets.flatMap(({ app }) => app.hosts));
   const names = [
-    ...affected.map(({ name }) => name),
+    ...effects.flatMap(({ app, host = '', isLoss }) => (isLoss || !hosts.has(host) ? app : [])),
     ...targets.flatMap(({ app, previous }) => [app.app, previous?.name ?? app.app]),
   ];
   // Every app with the default ports opens these if it is the first, so they are no decision about a listener.
@@ -62,7 +65,7 @@ export function checkProposal(
     ),
     ...ofApp(opened.map(({ port }) => `there is no listener for this on port ${port}, and opening one needs an admin`)),
     ...targets.flatMap((target) =>
-      ofApp([...foreignItems(own, target), ...takenHosts(state, scope, target)]).map(within(target.prefix)),
+      ofApp([...foreignItems(own, target), ...takenHosts(own, scope, target)]).map(within(target.prefix)),
     ),
     ...ofApp(exceededLimits(own, targets)),
   ]);
@@ -98,16 +101,25 @@ function foreignItems(own: Holdings, { owns, leftovers, origins, previous }: Tar
   ];
 }
 
-/** A wildcard in a scope stands for the free names below it, and not for the sites that exist there. */
-function takenHosts(state: ReadonlyState, { hosts }: TokenScope, { app, takesOver }: Target): string[] {
-  if (takesOver.length === 0) return [];
-  const routed = new Set(compileRouting(state).listeners.flatMap(({ routes }) => routes.map(siteOf)));
-  return takesOver.flatMap((taken) => {
-    if (!app.hosts.includes(taken)) return `taking over ${taken} needs an admin`;
-    return routed.has(taken) && !hosts.includes(taken)
-      ? `${taken} is another site; the token lacks --host ${taken}`
-      : [];
-  });
+/** A name goes to whoever has it more exactly: the token, or the site that gets its requests now. */
+function takenHosts(own: Holdings, scope: TokenScope, { app, takesOver }: Target): string[] {
+  const added = app.hosts.filter((host) => !own.has('host', host) && !scope.hosts.includes(host));
+  const routes = added.length === 0 ? [] : compileRouting(own.state).listeners.flatMap((item) => item.routes);
+  const bySite = Map.groupBy(routes, siteOf);
+  const isForeign = (host: string): boolean => {
+    const site = [host, ...widerHosts(host)].find((each) => bySite.has(each));
+    if (site === undefined || own.has('host', site)) return false;
+    if (site !== '*') return !scope.hosts.some((entry) => matchesAny([entry], host) && !matchesAny([entry], site));
+    const namesHost = (route: (typeof routes)[number]): boolean =>
+      Boolean(route.match.hostRegex ?? route.match.sni) &&
+      ['pool', 'files'].includes(route.action.type) &&
+      mayMatch(route, host);
+    return host === site || bySite.get(site)?.some(namesHost) === true;
+  };
+  return [
+    ...takesOver.flatMap((taken) => (app.hosts.includes(taken) ? [] : `taking over ${taken} needs an admin`)),
+    ...added.filter(isForeign).map((host) => `${host} is another site; the token lacks --host ${host}`),
+  ];
 }
 
 function usageOf(apps: readonly App[]) {

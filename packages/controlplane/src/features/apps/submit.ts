@@ -26,7 +26,7 @@ import {
   needLevel,
 } from '../configuration/index.ts';
 import { type DeltaRows, EMPTY_DELTA, planDeltaRows } from '../configuration/state/index.ts';
-import { judgeProposal, refuseAffected } from './gate.ts';
+import { affectedBy, effectsOfProposal, refuseAffected } from './gate.ts';
 import { itemsOfDocument, itemsOfState, locator } from './locate.ts';
 import { distinct } from './parse.ts';
 import { type Proposal, refuseUndecided } from './proposal.ts';
@@ -101,8 +101,9 @@ export async function submitApps(exchange: Exchange, { propose, usesDefaultGuard
         hint: 'Nothing was changed. Get it again, repeat your change, and send its version as ifVersion.',
       });
     const rows = planDeltaRows(state, delta);
-    const affectedApps = judgeProposal(state, proposal, rows, query.changeApps);
-    if (scope !== undefined) checkProposal(state, scope, proposal, affectedApps);
+    const effects = effectsOfProposal(state, proposal, rows);
+    if (scope !== undefined) checkProposal(state, scope, proposal, effects);
+    const affectedApps = affectedBy(effects, query.changeApps);
     const outcome = { apps, kept, ...(affectedApps.length > 0 && { affectedApps }) };
     if (query.dryRun !== true) {
       refuseUndecided(proposal, query);

@@ -1,5 +1,5 @@
 /** Decides what an app inherits from the resources that already exist for its hosts and names. */
-import { type ErrorDetail, isSame, type StoredListener } from '@flotilla/shared';
+import { type ErrorDetail, isSame, refusesAll, type StoredListener } from '@flotilla/shared';
 import {
   type App,
   hasDerivedId,
@@ -7,14 +7,16 @@ import {
   namesOf,
   type Pool,
   servesHttp,
+  siteOf,
   widerHosts,
 } from '@flotilla/shared/apps';
-import { ownerOf, rowsOf } from '../configuration/state/index.ts';
+import { ownerOf, rowsOf, type StoredRoute } from '../configuration/state/index.ts';
 import { isDefaultPool } from '../providers/state/index.ts';
 import type { Batch } from './batch.ts';
 import { positionOn, serverNames } from './certificate-choice.ts';
 import { certificatePath, poolPath } from './file-paths.ts';
-import { ipsOf, listenerAt, listenersOn, mayMatch } from './host-views.ts';
+import { HostViews, ipsOf, listenerAt, listenersOn } from './host-views.ts';
+import { isBypassed } from './losses.ts';
 import { poolReferences, routeReferences } from './references.ts';
 import { entryOf, type Origin, poolWithoutStates, readPool, type Site } from './site.ts';
 import { keyOf, type KeyKind, namesIn } from './state/rows.ts';
@@ -37,34 +39,35 @@ export function hostConflicts(batch: Batch, { app, hosts }: App): ErrorDetail[] 
 export const takenOrigins = ({ state, routes }: Batch, { hosts }: App): Origin[] =>
   hosts.flatMap((host) => (state.appClaims.has(keyOf('host', host)) ? [] : (routes.get(host) ?? [])));
 
-/** Describes what gets the requests of the app's new hosts, other than their own routes and apps. */
+/** Describes the new hosts that a provider lists, and those that a wildcard or default route of no app has protected. */
 export function takenFromOthers(batch: Batch, { hosts }: App, origins: readonly Origin[]): string[] {
-  const { state } = batch;
-  const added = hosts.filter((host) => !state.appClaims.has(keyOf('host', host)));
-  return added.flatMap((host) => {
-    // A name below `localhost` has no visitors, so the sample site of a first cluster is not in its way.
-    const wider = origins
-      .filter((origin) => origin.host === host && !host.endsWith('.localhost') && !batch.routes.has(host))
-      .flatMap(({ listener }) => widerSite(batch, host, listener.name) ?? []);
-    return [batch.providerOf(host) ?? [], ...wider]
-      .flat()
-      .slice(0, 1)
-      .map((source) => `${host} from ${source}`);
+  return hosts.flatMap((host) => {
+    const provider = batch.state.appClaims.has(keyOf('host', host)) ? undefined : batch.providerOf(host);
+    const unprotected = origins.find((origin) => origin.host === host && stripsRule(batch, origin));
+    const source =
+      provider ?? (unprotected && `behind a login or access rule of listener ${unprotected.listener.name}`);
+    return source === undefined ? [] : `${host} from ${source}`;
   });
 }
 
-/** A default route that only responds or redirects serves no site. */
-function widerSite({ state, routes }: Batch, host: string, listener: string): string | undefined {
-  for (const site of widerHosts(host)) {
-    const own = routes.get(site)?.find((origin) => origin.listener.name === listener)?.routes ?? [];
-    if (own.length > 0 && state.appClaims.has(keyOf('host', site))) return undefined;
-    const main = own.find((route) => !isConditional(route));
-    if (site !== '*' && main !== undefined) return `the route for ${site} of listener ${listener}`;
-    const taker = own.find((route) => (route.pool ?? route.files) && mayMatch(route, host));
-    const hosts = taker?.match.hostRegex ?? (site === '*' ? 'all hosts' : site);
-    if (taker !== undefined) return `a route for ${hosts} of listener ${listener}`;
-  }
-  return undefined;
+/** The gate protects the wildcards of apps. A refusal for all hosts only keeps out the names that have no site yet. */
+function stripsRule({ state, routes }: Batch, { host, listener, routes: wanted }: Origin): boolean {
+  const own = routes.get(host)?.find((origin) => origin.listener.name === listener.name)?.routes ?? [];
+  if (own.some((route) => !isConditional(route))) return false;
+  const wider = widerHosts(host).flatMap((site) => routes.get(site) ?? []);
+  const provided = Array.from(state.providedRoutes.entries(), ([, row]) => row);
+  const before = new HostViews(
+    [
+      ...wider.flatMap((origin) => (origin.listener.name === listener.name ? origin.routes : [])),
+      ...provided.flatMap((row) => (row.listener === listener.name ? row.route : [])),
+    ],
+    [host],
+  ).of(host);
+  const isRule = (route: StoredRoute): boolean =>
+    !refusesAll(route) || (siteOf(route) !== '*' && !isConditional(route));
+  return before
+    .filter((route) => !state.appClaims.has(keyOf('host', siteOf(route))) && siteOf(route) !== host && isRule(route))
+    .some((route) => isBypassed(route, before, wanted));
 }
 
 /** Describes the addresses that the app's own listener takes from sites that are no apps. */

@@ -16,15 +16,13 @@ export const CHANGE_APPS = Type.Optional(
   Type.String({
     pattern: '^(\\*|[a-z0-9-]+(,[a-z0-9-]+)*)$',
     description:
-      'The apps that the write may change although it does not name them, separated by commas, or `*` for all.',
+      'The apps that may lose a host, route, login or certificate although the write does not name them, separated by commas, or `*` for all.',
   }),
 );
 
 export interface Intention {
-  /** The apps that the client allows the write to change, separated by commas, or `*` for all. */
+  /** The apps that may lose something, separated by commas, or `*` for all. */
   readonly changeApps?: string | undefined;
-  /** The hosts that the request has selected by name. */
-  readonly hosts?: readonly string[];
   /** True if a program replaces the whole configuration, including the apps. */
   readonly isReplacement?: boolean;
 }

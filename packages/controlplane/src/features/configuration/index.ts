@@ -6,7 +6,7 @@ import { configRoutes } from './document-routes.ts';
 import { resourceRoutes } from './resource-routes.ts';
 import type { ConfigContext } from './submit.ts';
 
-export { type Intention, judgeWrite } from './app-gate.ts';
+export type { Intention } from './app-gate.ts';
 export { ALL_KEPT, canonicalConfig, KEPT_PLACEHOLDER } from './canonical.ts';
 export { findContentErrors } from './content-checks.ts';
 export { examineDelta, examineDocument, type Examined } from './examine.ts';

@@ -1,6 +1,5 @@
 /** The API routes that show, confirm and abort guarded changes, and start shifts. */
 import { FlotillaError, type Guard, LEVEL_OF, type NodeReports, routeId } from '@flotilla/shared';
-import { siteOf } from '@flotilla/shared/apps';
 import { closed } from '@flotilla/shared/schema';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import Type from 'typebox';
@@ -9,9 +8,7 @@ import { addRoute } from '../../api/route.ts';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import type { NodeServices } from '../../node/feature.ts';
 import {
-  configContext,
   guardOf,
-  judgeWrite,
   type GuardParameters,
   needGuardLevel,
   needLevel,
@@ -21,8 +18,7 @@ import { compiledRoute } from '../configuration/state/index.ts';
 import { lostFailover } from '../sites/index.ts';
 import type { GuardShift } from './state/commands.ts';
 import { SHIFT_FIELDS } from './state/index.ts';
-import { documentWith } from './state/owned-edits.ts';
-import { shifted, shiftedDocument, WHOLE_PERCENT } from './state/shift-steps.ts';
+import { shifted, WHOLE_PERCENT } from './state/shift-steps.ts';
 import { latestShift, planShift, selectedRoutes } from './state/shift.ts';
 import type { GuardRow } from './state/tables.ts';
 
@@ -39,10 +35,9 @@ const SUMMARIES = {
 
 export function guardRoutes(
   app: FastifyInstance,
-  node: Pick<NodeServices, 'api' | 'links' | 'features'>,
+  { api: context, links }: Pick<NodeServices, 'api' | 'links'>,
   readOwn: (cursor: string) => NodeReports,
 ): void {
-  const { api: context, links } = node;
   const viewer = { role: 'viewer' } as const;
   addRoute(
     app,
@@ -105,7 +100,6 @@ export function guardRoutes(
       const body = request.body as ShiftRequest;
       if (body.accept !== undefined) await needLevel(host, LEVEL_OF.deployments, 'accepted changes of a shift');
       await checkFailover(host, links, body);
-      await judgeShift(node, request, body);
       const { index, changed } = await host.propose({ type: 'guard.shift', ...body, guard, ...origin });
       return readGuard(host, changed ? index : (latestShift(host.state, body)?.revision ?? index));
     },
@@ -178,26 +172,4 @@ function viewOf({ state }: ClusterHost, row: GuardRow): Guard {
     confirmLeftMs: leftMs(confirmUntilMs),
     shift: shift && { from: shift.from, to: shift.to, steps: shift.steps, percent: shift.percent },
   };
-}
-
-/** A shift names the apps whose routes it selects by their name, host or pool. */
-async function judgeShift(
-  node: Pick<NodeServices, 'api' | 'features'>,
-  request: FastifyRequest,
-  shift: ShiftRequest,
-): Promise<void> {
-  const context = configContext(node);
-  if ((await context.loadAppGate()) === undefined) return;
-  const host = context.host();
-  await host.read('linearizable');
-  const planned = planShift(host.state, shift);
-  if (Array.isArray(planned)) return;
-  const selected = (shift.route ?? shift.from) === undefined ? [] : selectedRoutes(host.state, shift);
-  const document = shiftedDocument(documentWith(host.state), planned);
-  await judgeWrite(
-    context,
-    request,
-    { type: 'config.replace', document },
-    { hosts: selected.map(({ route }) => siteOf(route)) },
-  );
 }

@@ -8,7 +8,7 @@ import { purge } from './checks.ts';
 it('lets a token purge the names that its apps serve, and only the wildcards that they have', () => {
   const log = new AppLog();
   for (const [app, host] of Object.entries({ wild: '*.w.test', blog: 'blog.w.test' }))
-    log.apply({ app, hosts: [host], backends: ['10.0.0.1:80'], httpPort: 8080 }, { changeApps: '*' });
+    log.apply({ app, hosts: [host], backends: ['10.0.0.1:80'], httpPort: 8080 });
   const hosts = ['*.w.test', 'new.w.test', 'BLOG.w.test.', '*.blog.w.test', '*.test', 'w.test'];
   const allowedFor = (app: string): string[] =>
     hosts.filter((host) => {

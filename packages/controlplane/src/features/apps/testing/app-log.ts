@@ -6,7 +6,7 @@ import { type TestCommand, TestLog } from '../../../state-machine/testing/log.ts
 import { canonicalConfig } from '../../configuration/index.ts';
 import { type ConfigCommand, planDeltaRows } from '../../configuration/state/index.ts';
 import type { NodePorts } from '../client-ports.ts';
-import { judgeCommand, judgeProposal, refuseAffected } from '../gate.ts';
+import { affectedBy, effectsOfProposal, judgeCommand, refuseAffected } from '../gate.ts';
 import { keepApps } from '../keep-apps.ts';
 import { maintenanceFilter, type MaintenancePage } from '../maintenance.ts';
 import { invalidApps, parseApp } from '../parse.ts';
@@ -69,7 +69,8 @@ export class AppLog extends TestLog {
 
   #commit(proposal: Proposal, options: AppLogOptions): Proposal & CommandOk {
     refuseUndecided(proposal, options);
-    refuseAffected(judgeProposal(this.state, proposal, planDeltaRows(this.state, proposal.delta), options.changeApps));
+    const effects = effectsOfProposal(this.state, proposal, planDeltaRows(this.state, proposal.delta));
+    refuseAffected(affectedBy(effects, options.changeApps));
     return { ...proposal, ...this.must(this.commandOf(proposal, options)) };
   }
 
