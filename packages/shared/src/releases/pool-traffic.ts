@@ -107,7 +107,6 @@ export class PoolTraffic {
   readonly #avoidances = new Avoidances();
   /** The reasons for which nodes have avoided each backend while it had the previous release. */
   readonly #oldReasons = new Map<string, Set<string | null>>();
-  #conditions: ReadonlyMap<string, ClusterCondition['nodes']> = new Map();
   #samples: Sample[] = [];
   #hasTraffic = false;
 
@@ -162,7 +161,6 @@ export class PoolTraffic {
 
   /** Takes what the nodes report now about the backends that they avoid or limit. */
   addConditions(conditions: ReadonlyMap<string, ClusterCondition['nodes']>, atMs: number): void {
-    this.#conditions = conditions;
     for (const [id, nodes] of conditions)
       for (const { avoided } of this.#excluded.has(id) ? [] : nodes)
         this.#oldReasons.getOrInsert(id, new Set()).add(avoided);
@@ -176,12 +174,9 @@ export class PoolTraffic {
     );
   }
 
-  /** Whether each backend that still has the previous release has had errors, and is now avoided for them. */
-  get areOldAvoided(): boolean {
-    const remaining = [...this.#old].filter(([id]) => !this.#excluded.has(id));
-    const isAvoided = (id: string): boolean =>
-      this.#conditions.get(id)?.some(({ avoided }) => avoided === 'errors') === true;
-    return remaining.length > 0 && remaining.every(([id, { total }]) => total.errors > 0 && isAvoided(id));
+  /** The recent bins of each backend that still has the previous release. */
+  get remainingOld(): (readonly TallyBin[])[] {
+    return [...this.#old].flatMap(([id, { bins }]) => (this.#excluded.has(id) ? [] : [bins]));
   }
 
   /** All attempts that the nodes have counted for a backend. */

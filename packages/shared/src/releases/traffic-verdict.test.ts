@@ -259,8 +259,8 @@ it.each<[string, Counts, Counts, string[], RegExp]>([
 
 it.each<[string, Counts, Counts, boolean]>([
   ['fails many requests', OK, { success: 20, 'server-error': 10 }, true],
-  ['fails a few requests', OK, { success: 10, 'server-error': 5 }, false],
-  ['is avoided after a few errors', OK, { success: 80, 'server-error': 5, errors: 1 }, true],
+  ['fails two requests', OK, { success: 10, 'server-error': 2 }, false],
+  ['serves nothing after a few errors', OK, { success: 80, 'server-error': 5 }, true],
   ['is avoided, although the new one fails too', NOISY, { success: 80, 'server-error': 5, errors: 1 }, false],
   ['is avoided without recent errors', OK, { success: 15, errors: 1 }, false],
   ['fails as often as the new one', NOISY, { success: 20, 'server-error': 10 }, false],
@@ -273,9 +273,16 @@ it.each<[string, Counts, Counts, boolean]>([
   expect(pool.hasOldFailed).toBe(expected);
 });
 
+it('does not take a server that still serves beside its errors for a failure of the previous release', () => {
+  const pool = new Pool();
+  pool.traffic.renew('a', 0);
+  for (let tick = 0; tick < 8; tick++) pool.tick({ a: OK, z: { success: 400, 'server-error': 4 } });
+  expect(pool.hasOldFailed).toBe(false);
+});
+
 it('does not take one avoided server among several for a failure of the previous release', () => {
   const pool = new Pool();
   pool.traffic.renew('a', 0);
-  pool.tick({ a: OK, y: OK, z: { 'server-error': 5, errors: 1 } });
+  for (let tick = 0; tick < 5; tick++) pool.tick({ a: OK, y: OK, z: { 'server-error': 1, errors: 1 } });
   expect(pool.hasOldFailed).toBe(false);
 });

@@ -29,6 +29,8 @@ const HANGING_SIGN_MS = 1_000;
 const BACKLOG_FACTOR = 2;
 const OUTAGE_RATIO = 0.5;
 const OLD_FAILING_RATIO = 0.1;
+/** A server has stopped working if its last requests have failed, and it has served nothing since. */
+const STOPPED = { errorsCount: 3, forMs: 2_000 };
 
 export interface Finding {
   readonly signal: Signal;
@@ -83,9 +85,14 @@ export function hasOldFailed(traffic: PoolTraffic, nowMs: number): boolean {
   const renewed = errorsOf(totalOf(traffic.renewed.values()));
   const old = recentOf(traffic.oldBins, nowMs);
   const limit = Math.max(OLD_FAILING_RATIO, rule.limitOf(renewed));
-  // The nodes keep the requests that fail away from an avoided server, so its errors stay few.
-  const isHidden = traffic.areOldAvoided && renewed.errors === 0;
-  return renewed.requests > 0 && (isHidden || (old.errors >= rule.ERRORS_MIN_COUNT && rule.isAbove(old, limit)));
+  const hasStopped = (bins: readonly TallyBin[]): boolean => {
+    const served = bins.findLast(({ requests, errors }) => requests > errors);
+    const since = bins.filter(({ atMs }) => atMs >= (served?.atMs ?? 0)).reduce<Tally>(addTallies, NO_TALLY);
+    return since.errors >= STOPPED.errorsCount && nowMs - (served?.atMs ?? 0) >= STOPPED.forMs;
+  };
+  const { remainingOld } = traffic;
+  const haveAllStopped = renewed.errors === 0 && remainingOld.length > 0 && remainingOld.every(hasStopped);
+  return renewed.requests > 0 && (haveAllStopped || (old.errors >= rule.ERRORS_MIN_COUNT && rule.isAbove(old, limit)));
 }
 
 /** Without traffic, an avoidance can only be left over from an earlier release, and no trial would end it. */
