@@ -48,7 +48,7 @@ function countEvidence(evidence: EvidenceRecorder, route: RouteTable, stream: En
   // Many servers end a connection that they have served with a reset.
   const hasFailed = OUTCOMES[outcome].isFailure && !(outcome === 'stream-reset' && bytesOut > 0);
   if (hasFailed) evidence.failed(route, { outcome, client: clientNetwork(client), pool });
-  else if (backend !== '' && evidence.awaits(route))
+  else if (backend !== '' && evidence.awaits(route) !== undefined)
     evidence.worked(countersOf(route).id, [ANY_REQUEST, poolKind(pool)]);
 }
 

@@ -32,12 +32,15 @@ export class EvidenceRecorder {
     if (!isSiteFailure(reason)) return;
     const isOfPool = kind === undefined || (failedLayer(reason) === 'backend' && failsAnyRequest(reason));
     const kinds = isOfPool ? [poolKind(pool)] : [kind];
-    const { failures } = this.#of(countersOf(route).id);
+    const counters = countersOf(route);
+    counters.failedMs = performance.now();
+    const { failures } = this.#of(counters.id);
     addFailures(failures, { reason, client, isHidden, count: 1, kinds });
   }
 
-  awaits(route: CountedRoute): boolean {
-    return this.awaited.size > 0 && this.awaited.has(countersOf(route).id);
+  /** Returns undefined unless the route has a problem. */
+  awaits(route: CountedRoute): readonly string[] | undefined {
+    return this.awaited.size === 0 ? undefined : this.awaited.get(countersOf(route).id);
   }
 
   worked(routeId: string, kinds: readonly string[]): void {

@@ -37,6 +37,8 @@ export function countersOf(route: CountedRoute): RouteCounters {
 export class RouteCounters {
   /** True while the counters are in their listener's list for the next report. */
   isListed = false;
+  /** When a request or stream last failed, by `performance.now()`. Infinity if none has. */
+  failedMs = Infinity;
   readonly hasPool: boolean;
   readonly #counts = new Array<number>(ROUTE_COUNTS_LENGTH).fill(0);
   readonly #spec: RouteSpec;

@@ -31,7 +31,8 @@ it('takes only a response of the backend as a sign that the backend works', asyn
   expect([await site.get('/a.png'), site.take()]).toMatchObject([200, { tested: 1, worked: [ANY_REQUEST] }]);
   expect([await site.get('/news/2'), site.take()]).toMatchObject([200, { tested: 1, worked: [ANY_REQUEST, PAGE] }]);
   site.backend.handler = numbered({}, 404);
-  expect([await site.get('/news/3'), site.take()]).toMatchObject([404, { tested: 1, worked: [], failures: [] }]);
+  expect([await site.get('/other'), site.take()]).toMatchObject([404, { tested: 1, worked: [], failures: [] }]);
+  expect([await site.get('/news/3'), site.take()]).toMatchObject([404, { worked: [PAGE] }]);
 });
 
 it('counts neither the response of a filter for the backend, nor a maintenance page as a failure of the site', async () => {

@@ -25,7 +25,11 @@ export function countEvidence(exchange: Exchange, route: RouteTable, counters: R
   const hasReachedEnd = backend !== null || !counters.hasPool;
   if (isFailure || hasReachedEnd) counters.tested(pool);
   if (isFailure) return evidence.failed(route, { outcome, client: clientOf(exchange), pool, kind: kindOf(exchange) });
-  if (!evidence.awaits(route)) return;
+  const awaited = evidence.awaits(route);
+  if (awaited === undefined) return;
+  // A rollback may remove the page that has failed. A 404 shows nothing about any other page.
+  if (exchange.attemptStatus === 404 && awaited.includes(kindOf(exchange)))
+    evidence.worked(counters.id, [kindOf(exchange)]);
   if (client.tls !== null) evidence.worked(counters.id, [clientKind(clientOf(exchange))]);
   if (hasReachedEnd && isSuccess(outcome) && filters?.hasReplied !== true)
     evidence.worked(counters.id, [ANY_REQUEST, poolKind(pool), kindOf(exchange)]);

@@ -35,7 +35,7 @@ export class ClientEvidence {
 
   /**
    * Replaces what problems wait for, and looks for it among the things that end no request: certificates, and streams that
-   * have just begun and stay open.
+   * have begun since the last failure, or just now, and stay open.
    */
   awaitKinds(routes: AwaitedKinds, stats: StatsRecorder, listeners: ListenerSet): void {
     for (const recorder of this.#awaiting.splice(0)) recorder.awaited = new Map();
@@ -51,8 +51,9 @@ export class ClientEvidence {
       for (const { routeId, kinds } of group) evidence.worked(routeId, kinds.filter(isValid));
       const sinceMs = performance.now() - NEW_MS;
       listener.connections.forEachServed((served) => {
-        if (served.startedMs > sinceMs && evidence.awaits(served.route))
-          evidence.worked(countersOf(served.route).id, served.kinds());
+        if (evidence.awaits(served.route) === undefined) return;
+        const { id, failedMs } = countersOf(served.route);
+        if (served.startedMs > Math.min(sinceMs, failedMs)) evidence.worked(id, served.kinds());
       });
     }
   }

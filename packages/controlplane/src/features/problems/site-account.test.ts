@@ -75,6 +75,11 @@ it.each<[string, Traffic[], RegExp]>([
   ['three users fail beside a monitor', times(6, { bad: 3, clients: 3, good: 1 }), /^\.\.wF+$/],
   ['an office fails on many pages', times(9, { bad: 10, clients: 1, kinds: WIKI, good: 1, notFound: 2 }), /^\.\.F+$/],
   ['the home page fails for the only client', times(9, { ...ONE_CLIENT, ...HOME }), /^\.\.F+$/],
+  [
+    'an office gets neither the home page nor its API',
+    times(9, { ...ONE_CLIENT, kinds: ['GET /', ...named('POST /', 5)] }),
+    /^\.\.F+$/,
+  ],
   ['the only client finds no backend', times(9, { ...ONE_CLIENT, ...NO_BACKEND }), /^\.\.F+$/],
   ['a fifth of a busy site fails', times(6, { good: 4_000, bad: 1_000, clients: 500 }), /^\.\.F+$/],
   ['a busy site begins to fail', [{ good: 500, bad: 1 }, ...times(6, { bad: 500 })], /^\.{3}F+$/],
@@ -100,9 +105,7 @@ it.each<[string, Traffic]>([
     'a scanner fails on pages among odd URLs',
     {
       ...ONE_CLIENT,
-      kinds: named('GET /', 12)
-        .map((kind, at) => (at % 3 === 0 ? kind : `${kind}.php`))
-        .concat('GET /'),
+      kinds: named('GET /', 12).map((kind, at) => (at % 3 === 0 ? kind : `${kind}.php`)),
     },
   ],
   ['three scanners post to the home page', { bad: 3, clients: 3, kinds: ['POST /'] }],
@@ -150,6 +153,7 @@ it.each<[string, Traffic, readonly string[], RegExp]>([
   ['a whole site, by a monitor', { bad: 10, clients: 1, kinds: WIKI }, ['GET /health'], /F$/],
   ['all products, by other products', { bad: 20, good: 50, kinds: WIKI }, ['GET /wiki/x', 'GET /wiki/y'], /\.$/],
   ['all products, by other pages', { bad: 20, good: 50, kinds: WIKI }, named('GET /news/', 9), /F$/],
+  ['some pages, by the others', { bad: 20, good: 50, kinds: named('GET /', 7) }, named('GET /x', 9), /F$/],
   ['a cart, by the URL of a bot', { bad: 20, good: 50, provoked: 30 }, [ODD], /F$/],
   ['handshakes, by one scanner', { bad: 10, ...HANDSHAKES }, ['client 10.0.0.1'], /F$/],
   ['handshakes, by several clients', { bad: 10, ...HANDSHAKES }, named('client ', 2), /\.$/],
@@ -157,10 +161,18 @@ it.each<[string, Traffic, readonly string[], RegExp]>([
   expect(play([...times(4, outage), ...times(20, { good: worked.length, worked })])).toMatch(expected);
 });
 
-it('still waits for a broken page after the backend was stopped for a while', () => {
-  const before = [...times(4, { good: 50, bad: 20 }), ...times(8, { bad: 50, ...NO_BACKEND })];
+it.each<[string, Traffic]>([
+  ['was stopped', { bad: 50, ...NO_BACKEND }],
+  ['has failed all requests', { bad: 50, kinds: ['GET /*.png'] }],
+])('still waits for a broken page after the backend %s for a while', (_, interruption) => {
+  const before = [...times(4, { good: 50, worked: [], bad: 20 }), ...times(8, interruption)];
   const after = (...worked: string[]) => play([...before, ...times(9, { good: 50, worked })]).at(-1);
-  expect([after('pool a'), after('pool a', PAGE)]).toEqual(['F', '.']);
+  expect([after('pool a', 'GET /*.png'), after('pool a', 'GET /*.png', PAGE)]).toEqual(['F', '.']);
+});
+
+it('does not wait for the URL of a bot whose errors came just before an outage', () => {
+  const outage = [...times(4, { good: 5, worked: [], provoked: 50 }), ...times(5, { bad: 5, ...NO_BACKEND })];
+  expect(play([...outage, ...times(9, { good: 5, worked: ['pool a'] })])).toMatch(/^\.\.w+F+w*\.+$/);
 });
 
 it('ends the warning about a bot after ten calm minutes, but not that about a failure which the cache has hidden', () => {

@@ -92,11 +92,10 @@ export class SiteAccount {
     this.#slices = windowOf(isEmpty ? this.#slices : [{ endMs, tally }, ...this.#slices], endMs);
     for (const rule of RULE_NAMES) {
       const known = this.#failing.get(rule);
+      for (const kind of tally.worked) known?.worked.add(kind);
       const found = isEmpty ? null : find(RULES[rule], this.#slices, known);
       if (found !== null) this.#failing.set(rule, found);
-      if (found !== null || known === undefined) continue;
-      for (const kind of tally.worked) known.worked.add(kind);
-      if (hasEnded(known, endMs)) this.#failing.delete(rule);
+      else if (known !== undefined && hasEnded(known, endMs)) this.#failing.delete(rule);
     }
   }
 }
@@ -131,7 +130,7 @@ function find(rule: Rule, slices: readonly Slice[], known: Failing | undefined):
       sinceMs: known?.sinceMs ?? endMs - SLICE_MS,
       foundMs,
       holdMs: (LASTING_MS * spanMs) / (badCount * SLICE_MS),
-      awaits: joinAwaits(known?.awaits ?? [], rule.awaits(rows, sum)),
+      awaits: joinAwaits(known, rule.awaits(rows, sum)),
       worked: new Set(),
       seen: { reason: reasonOf(rows), ratio, isHidden, causeIds: [...sum.causeIds], nodes: sum.nodes.toSorted() },
     };
@@ -139,24 +138,29 @@ function find(rule: Rule, slices: readonly Slice[], known: Failing | undefined):
   return found;
 }
 
-/** A backend that is stopped for a while does not make up for a page that was broken before. */
-function joinAwaits(known: readonly string[], found: readonly string[]): string[] {
-  const sorts = new Set(found.map(sortOf));
-  return [...known.filter((kind) => !sorts.has(sortOf(kind))), ...found].sort();
+/** What has failed stays awaited until it works, so a restart of the backend does not make up for a broken page. */
+function joinAwaits(known: Failing | undefined, found: readonly string[]): string[] {
+  const isFirm = known !== undefined && !known.awaits.includes(CALM_MINUTES);
+  const kept = isFirm ? unshown(known) : [];
+  const sorts = new Set(kept.map(sortOf));
+  const added = found.filter((kind) => (kind === CALM_MINUTES ? kept.length === 0 : !sorts.has(sortOf(kind))));
+  return [...kept, ...added].sort();
 }
 
-function hasEnded({ foundMs, holdMs, awaits, worked }: Failing, nowMs: number): boolean {
-  const calmMs = nowMs - foundMs;
-  if (calmMs < holdMs) return false;
+/** Returns the awaited kinds, except those of each sort of which one has worked. */
+function unshown({ awaits, worked }: Failing): string[] {
   const families = [...worked].flatMap(familiesOf);
   const isShown = (kind: string): boolean =>
     worked.has(kind) ||
     families.filter((name) => name === kind).length >= SHOWN_BY_COUNT[kind.includes(' **') ? 'site' : 'other'];
-  // A certificate needs no visitor to be judged, so its problem is never forgotten.
+  const shown = new Set(awaits.filter(isShown).map(sortOf));
+  return awaits.filter((kind) => kind !== CALM_MINUTES && !shown.has(sortOf(kind)));
+}
+
+function hasEnded(failing: Failing, nowMs: number): boolean {
+  const { foundMs, holdMs, awaits, worked } = failing;
+  const calmMs = nowMs - foundMs;
   const isForgotten = worked.has(ANY_REQUEST) && calmMs >= (awaits.includes(CALM_MINUTES) ? KEPT_MS : FORGOTTEN_MS);
-  const bySort = Map.groupBy(
-    awaits.filter((kind) => kind !== CALM_MINUTES),
-    sortOf,
-  );
-  return [...bySort].every(([sort, kinds]) => kinds.some(isShown) || (isForgotten && sort !== 'certificate'));
+  // A certificate needs no visitor to be judged, so its problem is never forgotten.
+  return calmMs >= holdMs && unshown(failing).every((kind) => isForgotten && sortOf(kind) !== 'certificate');
 }

@@ -25,7 +25,7 @@ const ORDINARY_PAGE = /^(GET|HEAD) \/[\w/*-]*$/;
 const HOME_PAGE = /^(GET|HEAD) \/$/;
 const AWAITED_MAX_COUNT = 6;
 /** If this many kinds of one family fail, the fault is that of the family. */
-const FAMILY_MIN_COUNT = 6;
+const FAMILY_MIN_COUNT = { directory: 6, site: 3 };
 
 /** The odd URL of a bot never works, so a warning that a bot may have caused also ends after this. */
 export const CALM_MINUTES = 'ten minutes without a failure';
@@ -94,10 +94,9 @@ function failsForMany(rows: Rows, sum: Tally, slicesCount: number): boolean {
 function failsEntirely(rows: Rows, sum: Tally, slicesCount: number): boolean {
   if (ratioOf(rows, sum) < RATIOS.most || sum.requests - sum.refused - countOf(rows) > slicesCount) return false;
   if (failsAnyRequest(reasonOf(rows))) return true;
-  const kinds = kindsOf(rows);
-  const pages = kinds.filter(isOrdinary);
-  // Scanners request ordinary pages too, but briefly, or among odd URLs.
-  if (countOf(rows) < FAILURES_MIN_COUNT.some || pages.length <= kinds.length / 2 - 1) return false;
+  // Scanners request ordinary pages too, but briefly.
+  if (countOf(rows) < FAILURES_MIN_COUNT.some) return false;
+  const pages = kindsOf(rows).filter(isOrdinary);
   const clients = new Set(rows.filter((row) => row.kinds.some(isOrdinary)).map(({ client }) => client));
   return (
     pages.some((page) => HOME_PAGE.test(page)) ||
@@ -106,9 +105,9 @@ function failsEntirely(rows: Rows, sum: Tally, slicesCount: number): boolean {
   );
 }
 
-/** Prefers what has failed for many clients, so that neither a bot nor a stray error decides when a problem ends. */
+/** Prefers what has failed for many clients, above all what no request can provoke, so that no bot decides when a problem ends. */
 function failedKinds(all: Rows, sum: Tally): string[] {
-  const reason = reasonOf(all);
+  const reason = reasonOf(all.map((row) => ({ ...row, count: failsAnyRequest(row.reason) ? 2 : 1 })));
   if (reason === 'handshake-failed') return [ANY_CLIENT];
   const rows = all.filter((row) => row.reason === reason);
   const groups = [
@@ -120,10 +119,11 @@ function failedKinds(all: Rows, sum: Tally): string[] {
   const topCount = Math.max(...groups.map(([, { length }]) => length));
   const kinds = groups.filter(([, { length }]) => 2 * length > topCount).map(([kind]) => kind);
   // If many pages have failed, nobody may ever request the same ones again.
-  const width = ratioOf(all, sum) >= RATIOS.most ? 1 : 0;
-  const byFamily = Map.groupBy(kindsOf(rows), (kind) => familiesOf(kind)[width] ?? '');
+  // The root directory stands for the whole site, so it is no family of a partial outage.
+  const width = ratioOf(all, sum) >= RATIOS.most ? 'site' : 'directory';
+  const byFamily = Map.groupBy(kindsOf(rows), (kind) => familiesOf(kind)[width === 'site' ? 1 : 0] ?? '');
   const families = [...byFamily].flatMap(([name, { length }]) =>
-    name !== '' && length >= FAMILY_MIN_COUNT ? name : [],
+    / (\/.+\/)?\*\*/.test(name) && length >= FAMILY_MIN_COUNT[width] ? name : [],
   );
   return [...new Set([...kinds.slice(0, AWAITED_MAX_COUNT), ...families.slice(0, 2)])].sort();
 }
