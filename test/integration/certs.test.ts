@@ -88,7 +88,7 @@ async function uploadWithoutIntermediate(): Promise<void> {
   expect(put.stderr).toContain(
     'warning: "CN=shop.example" comes without the certificate of its issuer "CN=intermediate"',
   );
-  expect(put.stderr).toContain('No listener uses this certificate yet');
+  expect(put.stderr).toContain('warning: no visitor gets this certificate, because no listener has it');
   const { call, api } = cluster.node('n1');
   const tls = { certificates: ['shop'] };
   const listener = { name: 'secure', port: 8081, protocol: 'https', tls, routes: [{ pool: 'api' }] };

@@ -6,7 +6,6 @@ const ROLLOUTS = ['deploy', 'deploy broken', 'shift'];
 
 export const KNOWN_FAULTS: Readonly<Record<string, (violation: Violation) => boolean>> = {
   // ---- the files decide ----
-  'a new owner cannot store the secret or the certificate of its app': (it) => /belongs to somebody else/.test(it.text),
   'an app keeps a CA that its file no longer names': (it) => /the CA "staging" instead of "default"/.test(it.text),
   'a wildcard that was never issued stays after the return to the previous file': (it) =>
     it.step.options[0] === 'dns-key' && /wildcard.* was not issued|anna.* fails with .*cert/.test(it.text),

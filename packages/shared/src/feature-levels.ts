@@ -274,6 +274,7 @@ export const FEATURE_LEVELS = [
     commit: null,
     features: {
       evidence: 'Nodes tell the leader which kinds of request fail, and a recorded problem has what it waits for.',
+      storedItems: 'A team that replaces a secret or certificate keeps it while nothing uses it.',
       coveredNames: 'A name that a wildcard of its certificate covers causes no warning about its challenge.',
     },
     shims: [],

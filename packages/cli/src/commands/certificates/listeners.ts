@@ -13,14 +13,7 @@ import { CliError } from '../../cli-error.ts';
 import { type ApiClient, joinQueries } from '../../client/index.ts';
 import { apiCommand, apiContext, waitOption } from '../../command-base/index.ts';
 import { readText } from '../../files.ts';
-import {
-  confirmAffected,
-  type GuardOptions,
-  guardQuery,
-  isRejected,
-  showWritten,
-  withGuardOptions,
-} from '../../guards/index.ts';
+import { confirmAffected, type GuardOptions, guardQuery, showWritten, withGuardOptions } from '../../guards/index.ts';
 import { examples } from '../../invocation.ts';
 import { certificateText, colors, remark, renderList, show, showDone } from '../../output/index.ts';
 
@@ -50,14 +43,13 @@ export function putCommand(): Command {
         const request = { params: { name }, query, body: { name, certPem, keyPem } };
         await confirmAffected(() => client.dryRun('PUT /v1/certificates/:name', request), options);
         const { body } = await client.call('PUT /v1/certificates/:name', request);
-        const guard = await showWritten(
+        await showWritten(
           context,
           `revision ${body.revision}: certificate ${name}: ${certificateText(certPem)}`,
           body,
           { ...options, item: `certificates.${name}` },
         );
-        if (isRejected(guard) || options.authority === true || (await listenersByCertificate(client)).has(name)) return;
-        remark(`No listener uses this certificate yet. Add ${name} to a listener's tls.certificates.`);
+        for (const { message } of body.warnings ?? []) remark(colors.yellow(oneLine(`warning: ${message}`)));
       },
     )
     .addHelpText(

@@ -34,8 +34,6 @@ interface Socket {
   readonly address: string;
   readonly before: StoredListener | undefined;
   readonly after: StoredListener | undefined;
-  /** A virtual address belongs to the cluster, so an app loses nothing of its own with it. */
-  readonly isRemoved: boolean;
 }
 
 /** The clock of a CA may be this far ahead. */
@@ -95,18 +93,14 @@ class Comparison {
   #sockets(): Socket[] {
     const states = [this.#before, this.#after];
     const rows = states.flatMap(({ listeners }) => Array.from(listeners.entries(), ([, row]) => row));
-    const [known = [], all = []] = states.map((state) => virtualAddressesOf(state).map(virtualIp));
-    const removed = known.filter((address) => !all.includes(address));
+    const [old, next] = states.map((state) => new Set(virtualAddressesOf(state).map(virtualIp)));
+    // A virtual address belongs to the cluster, so an app loses nothing with one that comes or goes.
+    const stays = (address: string): boolean => old?.has(address) === next?.has(address);
     return [...new Set(rows.filter(servesHttp).map(({ port }) => port))].flatMap((port) => {
       const [before, after] = [listenersOn(this.#before, port), listenersOn(this.#after, port)];
-      // No client has used a virtual address that comes with the change.
-      const isNew = (address: string): boolean => all.includes(address) && !known.includes(address);
-      const addresses = new Set([...before.keys(), ...after.keys().filter((item) => !isNew(item)), ...removed]);
-      return Array.from(addresses, (address): Socket => {
-        const isRemoved = removed.includes(address);
-        const next = isRemoved ? undefined : listenerAt(after, address);
-        return { address, before: listenerAt(before, address), after: next, isRemoved };
-      });
+      return [...new Set([...before.keys(), ...after.keys()])]
+        .filter(stays)
+        .map((address) => ({ address, before: listenerAt(before, address), after: listenerAt(after, address) }));
     });
   }
 
@@ -140,7 +134,7 @@ class Comparison {
   }
 
   *#effectsOn(socket: Socket): Generator<Effect> {
-    const { address, before, after, isRemoved } = socket;
+    const { address, before, after } = socket;
     const mayBeOwned = (host: string): boolean =>
       (this.#ownerOf('host', host) === undefined ? widerHosts(host) : [host]).some(
         (site) => this.#unnamedOwnerOf('host', site) !== undefined,
@@ -165,7 +159,7 @@ class Comparison {
       if (before === undefined || !oldRoutes.some(isForSite)) {
         if (after !== undefined && newRoutes.some(isForSite)) yield effect(after, 'is served there too');
       } else if (after?.protocol !== before.protocol || newRoutes.length === 0)
-        yield effect(before, 'is no longer served', !isRemoved);
+        yield effect(before, 'is no longer served', true);
       else {
         const change = {
           ...this.#visits(host, { listener: before, routes: oldRoutes }, { listener: after, routes: newRoutes }),

@@ -113,12 +113,14 @@ it.for<[string, number]>([
   expect(refusalOf(() => put('certificate', 'shop', certificate))).toContain('loses its valid certificate');
 });
 
-it('lists the apps that were served at a removed virtual address', () => {
-  log.apply(appOf('shop'));
-  log.applyCluster({ ...clusterWith([]), steering: { addresses: [{ name: 'public', address: '10.0.0.9/24' }] } });
-  expect(log.applyCluster(clusterWith([])).affectedApps[0]?.effects).toEqual([
-    'http://shop.test at 10.0.0.9 is no longer served',
-  ]);
+it('needs no decision to renumber the virtual address at which an app is served', () => {
+  const at = (address: string) => ({
+    ...clusterWith([], { addresses: ['public'] }),
+    steering: { addresses: [{ name: 'public', address }] },
+  });
+  log.applyCluster(at('10.0.0.9/24'));
+  log.apply(appOf('shop', { address: 'public' }));
+  expect(outcomeOf(() => log.applyCluster(at('10.0.0.8/24')))).toBe('unaffected');
 });
 
 it('reports for a day that an app has taken a name from the wildcard of another', () => {

@@ -1,39 +1,68 @@
 /** What belongs to a set of apps at one moment: their hosts, pools, certificates, secrets and requests. */
-import type { AccessRecord } from '@flotilla/shared';
+import type { AccessRecord, TokenScope } from '@flotilla/shared';
 import { siteOf, widerHosts } from '@flotilla/shared/apps';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import { matchesAny } from '../tokens/index.ts';
 import { type TokenPeriod, tokenPeriods } from '../tokens/state/index.ts';
+import { CertificateChoice, serverNames } from './certificate-choice.ts';
+import { currentVersion, liveApps, namesIn } from './state/rows.ts';
+import type { AppRow } from './state/tables.ts';
+import { Uses } from './uses.ts';
+import { appOf } from './versions.ts';
 
 export type ItemKind = 'host' | 'pool' | 'certificate' | 'secret';
 
 export class Holdings {
   readonly state: ReadonlyState;
-  readonly #apps: readonly string[];
+  readonly #scope: Pick<TokenScope, 'apps' | 'hosts'>;
+  readonly #uses: Uses;
   /** The hosts that have routes, by listener. */
   readonly #routed = new Map<string, ReadonlySet<string>>();
   #periods: readonly TokenPeriod[] | undefined;
 
-  /** `apps` are names or patterns. */
-  constructor(state: ReadonlyState, apps: readonly string[]) {
+  constructor(state: ReadonlyState, { apps, hosts = [] }: Pick<TokenScope, 'apps'> & Partial<TokenScope>) {
     this.state = state;
-    this.#apps = apps;
+    this.#scope = { apps, hosts };
+    this.#uses = new Uses(state, new CertificateChoice(state));
   }
 
-  hasApp(name: string): boolean {
-    return matchesAny(this.#apps, name);
+  hasApp(name: string | undefined): boolean {
+    return name !== undefined && matchesAny(this.#scope.apps, name);
   }
 
+  /** A secret or an upload belongs to the apps that use it. Only while none does, it matters who has stored it. */
   has(kind: ItemKind, name: string): boolean {
-    const key = `${kind}/${name}`;
-    const app = this.state.appClaims.get(key);
-    return this.#includes(app === undefined ? this.state.scopedItems.get(key) : [app]);
+    const app = this.state.appClaims.get(`${kind}/${name}`);
+    if (app !== undefined || kind === 'host' || kind === 'pool') return this.hasApp(app);
+    const { own, others } = this.usersOf(kind, name);
+    if (this.hasStored(kind, name)) return own.length > 0 || others.length === 0;
+    return own.length > 0 && others.length === 0 && (kind === 'secret' || this.#isMeantForApps(name));
   }
 
-  namesOf(kind: ItemKind): string[] {
-    const keys = new Set([...this.state.appClaims.keys(), ...this.state.scopedItems.keys()]);
-    const names = [...keys].flatMap((key) => (key.startsWith(`${kind}/`) ? key.slice(kind.length + 1) : []));
-    return names.filter((name) => this.has(kind, name));
+  hasStored(kind: ItemKind, name: string): boolean {
+    return this.#includes(this.state.scopedItems.get(`${kind}/${name}`));
+  }
+
+  usersOf(kind: ItemKind, name: string): Record<'own' | 'others', readonly string[]> {
+    const users = [
+      ...this.#uses.referrers(`${kind}/${name}`),
+      ...(kind === 'secret' ? [] : this.#uses.ofCertificate(name)),
+    ];
+    const isOwn = (user: string): boolean => this.hasApp(this.state.appClaims.get(user));
+    return { own: users.filter(isOwn), others: users.filter((user) => !isOwn(user)) };
+  }
+
+  /** Any app below a wildcard of the cluster gets that certificate, which must not make it the app's. */
+  #isMeantForApps(name: string): boolean {
+    const row = this.state.certificates.get(name);
+    const names = serverNames(row);
+    if (row?.acme !== undefined || !names.every((host) => matchesAny(this.#scope.hosts, host))) return false;
+    const isNamed = (app: AppRow): boolean => this.hasApp(app.name) && appOf(currentVersion(app)).certificate === name;
+    return names.every((host) => this.has('host', host)) || liveApps(this.state).some(isNamed);
+  }
+
+  namesOf(kind: 'host' | 'pool'): string[] {
+    return namesIn(this.state.appClaims.keys(), kind).filter((name) => this.has(kind, name));
   }
 
   /** Whether a change came from a token that has no other apps than these. A token's name can be used again. */

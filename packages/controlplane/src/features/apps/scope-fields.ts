@@ -106,11 +106,11 @@ export const MEANINGS = {
   'acme.ca': 'authority',
   'filter client-certificate.ca': 'authority',
 
-  'health.passwordSecret': 'secret',
+  'health.passwordSecret': 'sentSecret',
   'eab.secret': 'secret',
   'filter basic-auth.users': 'secret',
   'filter jwt.keySecret': 'secret',
-  'filter oidc.clientSecret': 'secret',
+  'filter oidc.clientSecret': 'sentSecret',
   'filter oidc.sessionSecret': 'secret',
 
   'pools.name': 'sharedName',

@@ -9,7 +9,7 @@ import { ALLOWED_FIELDS, MEANINGS } from './scope-fields.ts';
 import { scopeErrors } from './scope-file.ts';
 
 const scope = { apps: ['shop'], hosts: ['shop.test'], backends: ['127.0.1.0/24'] };
-const subject = { scope, own: new Holdings(new TestLog().state, scope.apps) };
+const subject = { scope, own: new Holdings(new TestLog().state, scope) };
 const errorsOf = (fields: unknown) =>
   scopeErrors(subject, { app: 'shop', hosts: [], ...(fields as object) } as App, undefined);
 

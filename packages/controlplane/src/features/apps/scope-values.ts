@@ -74,6 +74,10 @@ export const VALUE_CHECKS: Readonly<Record<Meaning, Check>> = {
   authority: certificate,
   secret: (name, { own }) =>
     !own.has('secret', name) && `the apps of this token have no secret ${name}; set it with this token first`,
+  // A backend or provider of the team's choice gets the value, which the team must therefore know already.
+  sentSecret: (name, { own }) =>
+    !(own.has('secret', name) && own.hasStored('secret', name)) &&
+    `the apps of this token have no secret ${name}; set it with this token first`,
   sharedName,
   backend(text, place) {
     const address = isSocketAddress(text) ? null : parseBackendAddress(text);

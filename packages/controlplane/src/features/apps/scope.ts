@@ -26,7 +26,7 @@ export function checkFiles(
   scope: TokenScope,
   files: readonly { app: App; prefix: string }[],
 ): void {
-  const own = new Holdings(state, scope.apps);
+  const own = new Holdings(state, scope);
   refuse(
     files.flatMap(({ app, prefix }) => {
       const row = liveApp(state, app.app) ?? liveApp(state, app.renamedFrom ?? '');
@@ -43,7 +43,7 @@ export function checkProposal(
   proposal: Proposal,
   effects: readonly Effect[],
 ): void {
-  const own = new Holdings(state, scope.apps);
+  const own = new Holdings(state, scope);
   const { targets, delta } = proposal;
   checkFiles(state, scope, targets);
   const ofApp = (messages: readonly string[]): ErrorDetail[] =>

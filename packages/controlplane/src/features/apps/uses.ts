@@ -3,15 +3,10 @@ import type { StoredListener } from '@flotilla/shared';
 import { servesHttp, siteOf } from '@flotilla/shared/apps';
 import { namesUsedBy, poolOfRecord } from '@flotilla/shared/schema';
 import type { ReadonlyState } from '../../state-machine/index.ts';
-import { ownerOf, steeringOf, type StoredRoute } from '../configuration/state/index.ts';
+import { itemUsers } from '../configuration/index.ts';
+import { steeringOf, type StoredRoute } from '../configuration/state/index.ts';
 import { type CertificateChoice, positionOn, serverNames, wildcardOf } from './certificate-choice.ts';
-import {
-  certificateReferences,
-  listenerReferences,
-  poolReferences,
-  type Reference,
-  routeReferences,
-} from './references.ts';
+import { listenerReferences, type Reference, routeReferences } from './references.ts';
 import { keyOf } from './state/rows.ts';
 
 /** The user that stands for a record of `steering.dns`. */
@@ -29,7 +24,7 @@ export class Uses {
   readonly #hosts = new Map<string, ReadonlySet<string>>();
   readonly #byWildcard = new Map<string, ReadonlyMap<string, readonly string[]>>();
   #ofPools: ReadonlyMap<string, readonly string[]> | undefined;
-  #ofCertificates: ReadonlyMap<string, readonly string[]> | undefined;
+  #referrers: ReadonlyMap<string, readonly string[]> | undefined;
   #scansCount = 0;
 
   constructor(state: ReadonlyState, choice: CertificateChoice) {
@@ -73,10 +68,15 @@ export class Uses {
         (host) => [true, false].some((isNow) => this.choice.chosen(listener.name, host, isNow) === name),
       );
     });
-    return [
-      ...((this.#ofCertificates ??= this.#certificateUsers()).get(name) ?? []),
-      ...hosts.map((host) => keyOf('host', host)),
-    ];
+    // An app may list a CA that the filters of other sites or the settings also trust.
+    const items = this.referrers(keyOf('certificate', name)).filter((user) =>
+      /^(listener|pool|certificate)\//.test(user),
+    );
+    return [...items, ...hosts.map((host) => keyOf('host', host))];
+  }
+
+  referrers(key: string): readonly string[] {
+    return (this.#referrers ??= itemUsers(this.#state)).get(key) ?? [];
   }
 
   /** Returns the hosts that get the certificate because it is the default of their listener. */
@@ -91,24 +91,6 @@ export class Uses {
 
   #presenting(name: string): StoredListener[] {
     return Array.from(this.#state.listeners.entries(), ([, row]) => row).filter((row) => positionOn(row, name) !== -1);
-  }
-
-  #certificateUsers(): Map<string, string[]> {
-    const state = this.#state;
-    const users = new Map<string, string[]>();
-    const add = (references: readonly Reference[], user: string): void => {
-      for (const { list, name } of references) if (list === 'certificates') users.getOrInsert(name, []).push(user);
-    };
-    for (const [name, row] of state.listeners.entries()) {
-      add(listenerReferences(row), keyOf('listener', name));
-      if (servesHttp(row) && ownerOf(state, { kind: 'listener', name }) === undefined) continue;
-      for (const item of row.tls?.certificates ?? []) users.getOrInsert(item, []).push(keyOf('listener', name));
-    }
-    for (const [name, row] of state.pools.entries())
-      if (row.upstream.tls || row.health.tlsOptions) add(poolReferences(row), keyOf('pool', name));
-    for (const [name, row] of state.certificates.entries())
-      if (row.acme?.ca) add(certificateReferences(row), keyOf('certificate', name));
-    return users;
   }
 
   /** Returns the hosts that have routes on a listener, including wildcards, `*` and those of providers. */

@@ -21,6 +21,7 @@ import { writtenMistakes } from './planned-mistakes.ts';
 import { checkSingleRoute, writtenRouteWarnings } from './route-warnings.ts';
 import type { ConfigCommand } from './state/plan-result.ts';
 import { findUnsupportedFields } from './state/unsupported-fields.ts';
+import { unseenUpload } from './unseen-upload.ts';
 
 /**
  * How long a change that needs the next feature level waits for the leader to raise it, if all members support that
@@ -88,7 +89,7 @@ export async function submit(
   if (draft.type === 'backend.set') return written;
   const response = JSON.parse(written) as WriteResponse;
   const ofRoutes = response.changed ? writtenRouteWarnings(host.state, draft, response.revision) : [];
-  const warnings = [...ofRoutes, ...writtenMistakes(draft)];
+  const warnings = [...ofRoutes, ...writtenMistakes(draft), ...unseenUpload(host.state, draft)];
   if (warnings.length + affectedApps.length === 0) return written;
   return JSON.stringify({
     ...response,

@@ -13,7 +13,7 @@ it('lets a token purge the names that its apps serve, and only the wildcards tha
   const allowedFor = (app: string): string[] =>
     hosts.filter((host) => {
       try {
-        purge({ own: new Holdings(log.state, [app]), body: { host } } as Call);
+        purge({ own: new Holdings(log.state, { apps: [app] }), body: { host } } as Call);
         return true;
       } catch (error) {
         if ((error as { code?: string }).code !== 'FORBIDDEN') throw error;

@@ -6,7 +6,7 @@ import type { Holdings, ItemKind } from '../apps/index.ts';
 import { type GuardRow, selectedRoutes } from '../guards/state/index.ts';
 import { foreignNames, SCOPE_LIMITS, outOfScope } from '../tokens/index.ts';
 import type { Call } from './call.ts';
-import { gainedForeignHosts, isUsedByOthers } from './foreign-uses.ts';
+import { gainedForeignHosts } from './foreign-uses.ts';
 
 const textOf = (value: unknown): string => (typeof value === 'string' ? value : '');
 
@@ -52,13 +52,14 @@ export const upload =
   (kind: 'secret' | 'certificate') =>
   ({ scope, own, params, body, headers }: Call) => {
     const [name, table] = [textOf(params['name']), own.state[`${kind}s`]];
+    const { own: users, others } = own.usersOf(kind, name);
+    if (others.length > 0 && (users.length > 0 || own.has(kind, name)))
+      throw outOfScope(`the ${kind} ${name} is also used outside the apps of this token`);
     if (table.has(name) && !own.has(kind, name))
       throw outOfScope(`the ${kind} ${name} belongs to somebody else; choose another name`);
-    if (isUsedByOthers(own, kind, name))
-      throw outOfScope(`the ${kind} ${name} is also used outside the apps of this token`);
     // Another team may take the name before this write is applied.
     if (!table.has(name)) headers['if-none-match'] = '*';
-    const uploaded = own.namesOf(kind).filter((each) => each !== name && own.state.scopedItems.has(`${kind}/${each}`));
+    const uploaded = [...table.keys()].filter((each) => each !== name && own.hasStored(kind, each));
     const bytes = JSON.stringify([body, uploaded.map((each) => table.get(each))]).length;
     if ((!table.has(name) && uploaded.length >= SCOPE_LIMITS[`${kind}s`]) || bytes > SCOPE_LIMITS.bytes)
       throw outOfScope(

@@ -257,6 +257,64 @@ it('cannot change a secret that an admin also uses elsewhere', async () => {
   await must(shop('DELETE', '/v1/secrets/staff'));
 });
 
+it('renews what only its app uses, whoever has stored it, and keeps that when the app no longer uses it', async () => {
+  const scope = { hosts: ['*.wiki.test'], backends: ['127.0.1.0/24'] };
+  const first = callAs(node, await createToken(node, { name: 'first', apps: ['wiki', 'docs'], ...scope }));
+  const second = callAs(node, await createToken(node, { name: 'second', apps: ['wiki', 'kb'], ...scope }));
+  const { cert: certPem, key: keyPem } = await authority.issue('*.wiki.test');
+  const statuses = async (team: Call) => [
+    (await team('PUT', '/v1/secrets/wiki', { value: 'bob:{SHA}x' })).status,
+    (await team('PUT', '/v1/certificates/wiki', { certPem, keyPem })).status,
+  ];
+  await must(first('PUT', '/v1/secrets/wiki', { value: 'ann:{SHA}x' }));
+  await must(admin('PUT', '/v1/certificates/wiki', { certPem, keyPem }));
+  const app = shopApp({ hosts: ['www.wiki.test'], plainHttp: false, ...ports, certificate: 'wiki' });
+  const filters = [{ type: 'basic-auth', users: 'wiki' }];
+  expect([await statuses(second), (await second('PUT', '/v1/apps/wiki', app)).status]).toEqual([[403, 403], 403]);
+  await must(admin('PUT', '/v1/apps/wiki', { ...app, filters }));
+  const health = { protocol: 'redis', passwordSecret: 'wiki' };
+  expect((await second('PUT', '/v1/apps/wiki', { ...app, filters, health })).text).toContain('set it with this token');
+  await must(second('PUT', '/v1/apps/kb', { ...app, filters, renamedFrom: 'wiki' }));
+  expect([await statuses(first), await statuses(second)].flat()).toEqual([403, 403, 200, 200]);
+  await must(second('DELETE', '/v1/apps/kb'));
+  expect([await statuses(first), await statuses(second)].flat()).toEqual([403, 403, 200, 200]);
+});
+
+it('does not adopt a wildcard of the cluster that only its app gets, and is warned of an upload that nobody gets', async () => {
+  const { tls } = await must(admin('GET', '/v1/listeners/tls'));
+  const list = (...added: string[]) =>
+    must(admin('PATCH', '/v1/listeners/tls', { tls: { certificates: [...tls.certificates, ...added] } }));
+  const upload = async (by: Call, name: string) =>
+    by('PUT', `/v1/certificates/${name}`, await certificateFor(name, '*.eu.shop.test'));
+  await must(upload(admin, 'eu'));
+  await list('eu');
+  await must(shop('PUT', '/v1/apps/shop-eu', shopApp({ hosts: ['a.eu.shop.test'], plainHttp: false, ...ports })));
+  expect((await upload(shop, 'eu')).status).toBe(403);
+  expect((await upload(admin, 'eu')).text).not.toContain('no visitor');
+  expect((await upload(admin, 'eu-next')).text).toContain('no visitor gets this certificate, because no listener');
+  await list('eu', 'eu-next');
+  expect((await upload(admin, 'eu-next')).text).toContain('listener tls prefers certificate eu');
+  await must(shop('DELETE', '/v1/apps/shop-eu'));
+  await list();
+});
+
+it('takes its names from a default route or a wider wildcard, but not from a narrower one, and never past a login', async () => {
+  const put = (host: string) => shop('PUT', '/v1/apps/shop-new?dryRun=true&takeOver=true', shopApp({ hosts: [host] }));
+  const login = { filters: [{ type: 'basic-auth', users: 'rival' }] };
+  const statuses: number[] = [];
+  for (const route of [{}, login, { match: { hostRegex: '^a[.]us' } }, { match: { host: '*.us.shop.test' } }]) {
+    await must(admin('PUT', '/v1/listeners/web/routes/rest', { pool: 'rival-shared', ...route }));
+    statuses.push((await put('a.us.shop.test')).status);
+    await must(admin('DELETE', '/v1/listeners/web/routes/rest'));
+  }
+  for (const fields of [{}, login, { hosts: ['*.us.shop.test'] }]) {
+    await must(admin('PUT', '/v1/apps/wide?changeApps=wide', shopApp({ hosts: ['*.test'], ...fields })));
+    statuses.push((await put('a.us.shop.test')).status);
+  }
+  await must(admin('DELETE', '/v1/apps/wide'));
+  expect(statuses).toEqual([200, 403, 403, 403, 200, 403, 403]);
+});
+
 it('uploads no certificate for a site below its wildcard, and presents an upload only while an app names it', async () => {
   for (const host of ['rival.shop.test', '*.shop.test'])
     expect((await shop('PUT', '/v1/certificates/mine', await certificateFor('mine', host))).status).toBe(403);

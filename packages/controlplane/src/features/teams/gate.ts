@@ -34,7 +34,7 @@ export function admit({ headers }: FastifyRequest, endpoint: string): void {
 function callOf(api: ApiContext, request: FastifyRequest): Call {
   const { scope } = request.caller as { scope: TokenScope };
   const { params, query, body, headers } = request as unknown as Call;
-  return { scope, own: new Holdings(api.host().state, scope.apps), params, query, body, headers };
+  return { scope, own: new Holdings(api.host().state, scope), params, query, body, headers };
 }
 
 export async function check(api: ApiContext, reply: FastifyReply, endpoint: string): Promise<void> {

@@ -1,7 +1,7 @@
 /** A listener picks a certificate by its names, so one with a foreign name would be shown to the visitors of that site. */
 import type { TokenScope } from '@flotilla/shared';
 import { certificateFacts } from '@flotilla/shared/runtime';
-import { matchesAny } from './scope.ts';
+import { matchesAny } from './state/patterns.ts';
 
 /** Returns a message for each name outside the scope. A bundle without a key is never presented. */
 export function foreignNames(

@@ -1,6 +1,7 @@
 /** Tests which addresses and names a scope includes. */
 import { expect, it } from 'vitest';
-import { allowsAddress, allowsOrigin, matchesAny, parseScope } from './scope.ts';
+import { allowsAddress, allowsOrigin, parseScope } from './scope.ts';
+import { matchesAny } from './state/patterns.ts';
 
 const backends = [
   '10.0.1.0/24',

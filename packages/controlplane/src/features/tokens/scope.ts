@@ -9,18 +9,10 @@ import {
   PORT_MAX,
   type TokenScope,
 } from '@flotilla/shared';
+import { matchesAny } from './state/patterns.ts';
 
 const APP_PATTERN = /^(?=.{1,64}$)[a-z0-9-]*\*?[a-z0-9-]*$/;
 const URL_START = /^https?:\/\//i;
-
-/** A pattern has at most one `*`. `name` may be a pattern too, and then matches only if all of its names do. */
-export function matchesAny(patterns: readonly string[], name: string): boolean {
-  return patterns.some((pattern) => {
-    const [start = '', end] = pattern.split('*');
-    if (end === undefined) return pattern === name;
-    return name.length >= start.length + end.length && name.startsWith(start) && name.endsWith(end);
-  });
-}
 
 /** Splits an entry of `backends` that is no URL into a network or a name, and the only port that it allows. */
 function splitPort(entry: string): { target: string; port: number | null } {

@@ -56,7 +56,7 @@ export function failureRoutes(app: FastifyInstance, context: FailureContext): vo
     },
     async (request) => {
       const { limit = FAILURES_SHOWN_COUNT, here = false, since, until, apps, ...fields } = request.query as Query;
-      const own = apps === undefined ? undefined : new Holdings(context.host().state, apps.split(','));
+      const own = apps === undefined ? undefined : new Holdings(context.host().state, { apps: apps.split(',') });
       const accepts = own && (({ access, time }: FailedRequest) => own.hasRequest(access, Date.parse(time)));
       const filter = { ...fields, accepts, sinceMs: timeOf('since', since), untilMs: timeOf('until', until) };
       const others = here ? [] : await searchPeers(context, request, filter);

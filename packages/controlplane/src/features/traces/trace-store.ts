@@ -96,7 +96,8 @@ export class TraceStore {
     if (apps === undefined) return undefined;
     const state = this.#state();
     const { revision } = state.meta;
-    if (trace.own?.revision !== revision) trace.own = { holdings: new Holdings(state, apps.split(',')), revision };
+    if (trace.own?.revision !== revision)
+      trace.own = { holdings: new Holdings(state, { apps: apps.split(',') }), revision };
     return trace.own.holdings;
   }
 

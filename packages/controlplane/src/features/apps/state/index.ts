@@ -9,7 +9,7 @@ import { DeltaSchema, EMPTY_DELTA, redactDocument } from '../../configuration/st
 import { applyAppChange } from './apply.ts';
 import type { AppChange } from './commands.ts';
 import { removeEmptyApps, restoreAppsOf, undoVersions } from './lifecycle.ts';
-import { appsDigest, checkClaims, keyOf } from './rows.ts';
+import { appsDigest, checkClaims } from './rows.ts';
 import type { AppsTables } from './tables.ts';
 
 const RecordSchema = closed({
@@ -56,6 +56,6 @@ export const appsState: StateFeature<AppChange, AppsTables> = {
   beforeGuardUndo: undoVersions,
   afterRollback: restoreAppsOf,
   digestOfApps: appsDigest,
-  appOfHost: ({ appClaims }, host) => appClaims.get(keyOf('host', host)),
+  appOfKey: ({ appClaims }, key) => appClaims.get(key),
   check: checkClaims,
 };

@@ -17,8 +17,8 @@ export interface BackendChange {
 }
 
 export interface ConfigurationHooks {
-  /** Called after a write of a single secret or certificate has created it. */
-  readonly onResourceCreated?: (context: Context, kind: 'secret' | 'certificate', name: string) => void;
+  /** Called after a write of a single secret or certificate has stored it. `key` is like `secret/users`. */
+  readonly onResourceStored?: (context: Context, key: string, isCreated: boolean) => void;
   /** Returns why a command may not write to its target, or null. Called before planning. */
   readonly ownershipError?: (state: ReadonlyState, command: ResourceCommand) => string | null;
   /** Returns what a valid plan would take from provided resources. The plan is rejected if there is anything. */
@@ -33,8 +33,8 @@ export interface ConfigurationHooks {
   readonly beforeGuardUndo?: (context: Context, revisions: readonly number[], plan: ConfigPlan) => void;
   /** Returns a digest of all apps, with which a command detects a concurrent change to any of them. */
   readonly digestOfApps?: (state: ReadonlyState) => string;
-  /** Returns the name of the app that owns the host, if any. */
-  readonly appOfHost?: (state: ReadonlyState, host: string) => string | undefined;
+  /** Returns the name of the app that owns a key such as `host/shop.example.com`, if any. */
+  readonly appOfKey?: (state: ReadonlyState, key: string) => string | undefined;
   /** Called before the row of a pool is written, or removed if `next` is null. */
   readonly beforePoolChanges?: (context: Context, name: string, next: PoolRow | null) => void;
   /** Called after a plan has written or removed a pool and its backends. */

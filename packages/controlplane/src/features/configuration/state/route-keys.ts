@@ -16,7 +16,7 @@ export function routesWithKey(state: ReadonlyState, { listener = '', name }: Res
 export function ambiguousKey(state: ReadonlyState, ref: ResourceRef): string {
   const { listener = '', name } = ref;
   const owners = new Set(
-    routesWithKey(state, ref).map(({ match }) => callHooks(state, 'appOfHost', state, match.host ?? '')[0]),
+    routesWithKey(state, ref).map(({ match }) => callHooks(state, 'appOfKey', state, `host/${match.host ?? ''}`)[0]),
   );
   const [app] = owners;
   const remedy =

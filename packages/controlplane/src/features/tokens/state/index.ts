@@ -7,7 +7,7 @@ import type { StateFeature } from '../../../state/feature.ts';
 import { Table } from '../../../state/table.ts';
 import type { TokensCommand } from './commands.ts';
 import type { TokensTables } from './tables.ts';
-import { applyCreate, applyRevoke, forgetRemoved, recordCreator } from './tokens.ts';
+import { applyCreate, applyRevoke, forgetRemoved, recordAuthor } from './tokens.ts';
 
 export type { TokenPeriod } from './tables.ts';
 export { tokenPeriods } from './tokens.ts';
@@ -48,7 +48,7 @@ export const tokensState: StateFeature<TokensCommand, TokensTables> = {
     },
     'token.revoke': { level, schema: commandSchema({ name }), apply: applyRevoke },
   },
-  onResourceCreated: recordCreator,
+  onResourceStored: recordAuthor,
   afterCommand(state, changes) {
     if (state.scopedItems.size > 0) forgetRemoved(state, changes.items);
   },

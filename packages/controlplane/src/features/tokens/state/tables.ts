@@ -24,8 +24,8 @@ export interface TokensTables {
   /** By name. */
   readonly apiTokens: Table<TokenRow>;
   /**
-   * The secrets and certificates that tokens for apps have created, by keys such as `secret/users`. A row has the `apps` of
-   * the creator and not its name, so that the item stays with the team when the token is replaced.
+   * The `apps` of the token that has last stored a secret or certificate, by keys such as `secret/users`. They own the item
+   * while nothing uses it.
    */
   readonly scopedItems: Table<readonly string[]>;
   /** The latest tokens for apps that have ended, by log index, so that their teams keep their changes and guards. */

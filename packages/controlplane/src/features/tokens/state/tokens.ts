@@ -1,9 +1,13 @@
-/** Creates and revokes tokens, and records which secrets and certificates the tokens for apps have created. */
+/** Creates and revokes tokens, and records which secrets and certificates the tokens for apps have stored. */
+import { LEVEL_OF } from '@flotilla/shared';
 import { type Context, ok, refuse } from '../../../state/context.ts';
+import { clusterLevel } from '../../../state/feature-level.ts';
+import { callHooks } from '../../../state/feature.ts';
 import { recordAudit } from '../../../state/journal.ts';
 import type { CommandResult } from '../../../state/result.ts';
 import type { ReadonlyState, State } from '../../../state/state.ts';
 import type { TokenCreate, TokenRevoke } from './commands.ts';
+import { matchesAny } from './patterns.ts';
 import type { TokenPeriod, TokenRow } from './tables.ts';
 
 const TOKENS_MAX_COUNT = 1_000;
@@ -60,9 +64,14 @@ function retire({ state: { apiTokens, formerTokens }, index, timeMs }: Context, 
   apiTokens.delete(name);
 }
 
-export function recordCreator({ state, author }: Context, kind: string, name: string): void {
+/** After a hand-over, the new value must not fall back to the first team once no app uses it. */
+export function recordAuthor({ state, author }: Context, key: string, isCreated: boolean): void {
   const apps = scopedTokenOf(state, author)?.scope?.apps;
-  if (apps !== undefined) state.scopedItems.set(`${kind}/${name}`, apps);
+  if (apps === undefined) return;
+  const isSameTeam = state.scopedItems.get(key)?.every((app) => matchesAny(apps, app)) === true;
+  const isClaimed = callHooks(state, 'appOfKey', state, key).some(Boolean);
+  const isHandedOver = clusterLevel(state) >= LEVEL_OF.storedItems && !isSameTeam && !isClaimed;
+  if (isCreated || isHandedOver) state.scopedItems.set(key, apps);
 }
 
 /** A name that becomes free must not give its next owner's item to the team that had it before. */
