@@ -1,9 +1,11 @@
-/** Tests which hosts a token for apps may purge. */
+/** Tests which hosts a token for apps may purge, and which leases it may take. */
+import { RELEASE_RECORD } from '@flotilla/shared';
+import { deployLeaseName } from '@flotilla/shared/runtime';
 import { expect, it } from 'vitest';
 import { Holdings } from '../apps/index.ts';
 import { AppLog } from '../apps/testing/app-log.ts';
 import type { Call } from './call.ts';
-import { purge } from './checks.ts';
+import { isOwnLock, purge } from './checks.ts';
 
 it('lets a token purge the names that its apps serve, and only the wildcards that they have', () => {
   const log = new AppLog();
@@ -22,4 +24,15 @@ it('lets a token purge the names that its apps serve, and only the wildcards tha
     });
   expect(allowedFor('wild')).toEqual(['*.w.test', 'new.w.test']);
   expect(allowedFor('blog')).toEqual(['BLOG.w.test.']);
+});
+
+it('lets a token take the leases with which an older command deploys its backends, and no others', () => {
+  const log = new AppLog();
+  for (const app of ['shop', 'blog'])
+    log.apply({ app, hosts: [`${app}.test`], backends: [{ id: 'b1', address: '10.0.0.1:80' }] });
+  const own = new Holdings(log.state, { apps: ['shop'] });
+  const allowed = ['shop/b1', 'shop/b2', 'blog/b1'].map(
+    (target) => ['', RELEASE_RECORD].filter((kind) => isOwnLock(own, deployLeaseName(target, kind))).length,
+  );
+  expect(allowed).toEqual([2, 0, 0]);
 });

@@ -1,7 +1,8 @@
 /** The conditions under which a token for apps may make a request. Each throws FORBIDDEN with what is missing. */
-import { canonicalHost, isObject } from '@flotilla/shared';
+import { canonicalHost, deployLeasePrefix, isObject, RELEASE_RECORD } from '@flotilla/shared';
 import { siteOf, widerHosts } from '@flotilla/shared/apps';
 import { deployLeaseName } from '@flotilla/shared/runtime';
+import { LEASES_MAX_COUNT } from '../../state/limits.ts';
 import type { Holdings, ItemKind } from '../apps/index.ts';
 import { type GuardRow, selectedRoutes } from '../guards/state/index.ts';
 import { foreignNames, SCOPE_LIMITS, outOfScope } from '../tokens/index.ts';
@@ -81,12 +82,25 @@ export const upload =
       );
   };
 
-export const isOwnLock = (own: Holdings, name: string): boolean =>
-  name.startsWith('deploy-') && own.namesOf('pool').some((pool) => deployLeaseName(pool) === name);
+/** The command of 0.7.0 also keeps two leases for each backend. */
+export function isOwnLock(own: Holdings, name: string): boolean {
+  const isFor = (subject: string, kinds: readonly string[]): boolean =>
+    name.startsWith(deployLeasePrefix(subject)) && kinds.some((kind) => deployLeaseName(subject, kind) === name);
+  const isOwnBackend = (key: string): boolean =>
+    isFor(key, ['', RELEASE_RECORD]) && own.has('pool', key.split('/')[0] ?? '');
+  if (!name.startsWith('deploy-')) return false;
+  return isPoolLock(own, name) || Iterator.from(own.state.backends.keys()).some(isOwnBackend);
+}
+
+const isPoolLock = (own: Holdings, name: string): boolean =>
+  own.namesOf('pool').some((pool) => deployLeaseName(pool) === name);
 
 export function lock({ own, params }: Call): void {
-  if (!isOwnLock(own, textOf(params['name'])))
-    throw outOfScope('a token for apps can take only the locks of its deployments');
+  const [name, { leases }] = [textOf(params['name']), own.state];
+  if (!isOwnLock(own, name)) throw outOfScope('a token for apps can take only the locks of its deployments');
+  // Virtual addresses need leases too, so the backends of teams must not use them up.
+  if (leases.size >= LEASES_MAX_COUNT / 2 && !leases.has(name) && !isPoolLock(own, name))
+    throw outOfScope('the cluster has too many leases for this; deploy with a newer command');
 }
 
 const hasDeployment = (own: Holdings, id: unknown): boolean =>
