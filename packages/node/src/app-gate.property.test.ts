@@ -97,7 +97,7 @@ async function step(world: World, route: string, seen: Set<string>): Promise<voi
     const [old, now] = [answersOf(before, name), answersOf(node.thread.snapshot!, name)];
     const ofApp = (answers: typeof old) => answers.filter((_, at) => old[at]?.isOwn);
     if (reported.includes(name)) seen.add(`${route}: reported`);
-    else expect(ofApp(now), `${name} after ${context}`).toEqual(ofApp(old));
+    expect(ofApp(reported.includes(name) ? old : now), `${name} after ${context}`).toEqual(ofApp(old));
     const lost = old.filter((answer, at) => answer?.isOwn && isLoss(answer, now[at]));
     expect(isException ? [] : lost, `${name} after ${context}`).toEqual([]);
   }
