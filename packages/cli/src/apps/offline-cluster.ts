@@ -47,7 +47,7 @@ const STAND_INS: Readonly<Record<Kind, object>> = {
 };
 const UNNAMED_CERTIFICATE = 'certificate-of-the-cluster';
 /** The certificates of a real cluster can remove these obstacles. */
-const DEPENDS_ON_CERTIFICATES: readonly PlacementObstacle[] = ['no-port', 'private-name'];
+const DEPENDS_ON_CERTIFICATES: readonly PlacementObstacle[] = ['no-port', 'private-name', 'unnamed-ca'];
 
 const OBSTACLE_FIELDS: Readonly<Record<string, string>> = {
   'http-port-taken': 'httpPort',

@@ -1,5 +1,12 @@
 /** Finds out whether clients get an app after a change. A URL counts as served only if a node has reached its listener and its backends. */
-import { type AppOutcome, type AppSummary, type ConfigDiff, type NodeStatus, oneLine } from '@flotilla/shared';
+import {
+  type AcmeCertificate,
+  type AppOutcome,
+  type AppSummary,
+  type ConfigDiff,
+  type NodeStatus,
+  oneLine,
+} from '@flotilla/shared';
 import { type App, covers, DEFAULT_PORTS, isForHost } from '@flotilla/shared/apps';
 import { type ApiClient, ApiError, LOCAL_READ } from '../client/index.ts';
 import type { ApiContext } from '../command-base/index.ts';
@@ -10,7 +17,7 @@ import { isInService, remark, show } from '../output/index.ts';
 import { Deadline } from '../wait.ts';
 
 interface Orders {
-  /** The hosts that have no certificate yet. */
+  /** The hosts whose certificate is not issued yet. */
   readonly hosts: ReadonlySet<string>;
   readonly problems: readonly string[];
 }
@@ -23,16 +30,19 @@ export async function awaitCertificates(
   wait: Parameters<typeof waitForCertificate>[2],
 ): Promise<Orders> {
   const secure = outcomes.flatMap(({ hosts }, at) =>
-    hosts.filter(({ url }) => url?.startsWith('https:')).map(({ host }) => ({ host, wanted: apps[at]?.certificate })),
+    hosts.filter(({ url }) => url?.startsWith('https:')).map((item) => ({ ...item, wanted: apps[at]?.certificate })),
   );
   const result = { hosts: new Set<string>(), problems: [] as string[] };
   if (secure.length === 0) return result;
   const deadline = new Deadline(wait.timeoutMs);
-  // A certificate whose renewal fails is still served, and `status` reports it.
+  // A certificate whose renewal fails is still served, and `status` reports it. One that was never issued may
+  // serve its predecessor, which has another CA or other names.
   const { items } = await client.get('GET /v1/acme/certificates');
-  for (const { name, domains } of items.filter((item) => item.status !== 'valid' && !isServed(item.validTo))) {
+  for (const { name, domains } of items.filter((item) => item.status !== 'valid' && !isServed(item))) {
+    // A node of version 0.8.0 does not tell which certificates a host gets.
     const users = secure.filter(
-      ({ host, wanted }) => (wanted ?? name) === name && covers({ name, acme: { domains } }, host),
+      ({ host, wanted, certificates = [wanted ?? name] }) =>
+        certificates.includes(name) && covers({ name, acme: { domains } }, host),
     );
     if (users.length === 0) continue;
     // With 0, a pending order would not count as a problem.
@@ -44,7 +54,8 @@ export async function awaitCertificates(
   return result;
 }
 
-const isServed = (validTo: string | null): boolean => Date.parse(validTo ?? '') > Date.now();
+const isServed = ({ renewAt, validTo }: AcmeCertificate): boolean =>
+  renewAt !== null && Date.parse(validTo ?? '') > Date.now();
 
 interface Scope {
   readonly revision: number;

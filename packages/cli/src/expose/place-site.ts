@@ -20,6 +20,7 @@ import { CliError } from '../cli-error.ts';
 import { FLOTILLA } from '../invocation.ts';
 import type { AppOwners } from './app-hosts.ts';
 import type { Discovered } from './lost-protection.ts';
+import { orderSettings } from './order-settings.ts';
 import type { Backends } from './pool.ts';
 
 export interface Site extends Backends {
@@ -60,19 +61,19 @@ export function placeSite(current: Document, site: Site, nowMs: number): PlacedS
   const { host, httpPort, httpsPort, plainHttp = false, certificate = null, acmeEmail, acmeDirectory } = site;
   const { document, address } = withAddress(current, site.address);
   const bundle = bundleOf(document.certificates, site.acmeCaPem);
-  const orderSettings = {
+  const options = {
     ...(acmeEmail !== undefined && { email: acmeEmail }),
     ...(acmeDirectory !== undefined && { directory: acmeDirectory }),
     ...(bundle !== null && { ca: bundle.name }),
   };
-  const acme = site.acme === true ? orderSettings : null;
+  const acme = site.acme === true ? options : null;
   const app: App = { app: host, hosts: [host], httpPort, httpsPort, plainHttp, certificate, acme, address };
   const certificates = bundle === null ? document.certificates : withItem(document.certificates, bundle);
   const cluster: Cluster = {
     ...document,
     certificates,
     nowMs,
-    orderSettings,
+    order: (stored) => ({ settings: orderSettings(options, stored, cluster) }),
     mayShare: sharingRule(document, site),
     isIssued: (name) => site.issued?.includes(name) === true,
     ownerOfListener: (name) => site.owners?.listeners.get(name),
@@ -107,7 +108,7 @@ const remedies = (message: string, { certificate }: Site): Record<PlacementObsta
   'unknown-certificate': `${message}; upload it with: ${FLOTILLA} certs put ${certificate} FILES`,
   'acme-for-address': `--acme ${message}`,
   'private-name': `${message}; set yours with --acme-directory`,
-  'several-cas': `${message}; set --acme-directory`,
+  'unnamed-ca': message,
   'several-listeners': `${message}; select one with --address`,
   'http-port-taken': `${message}; choose another port with --http-port`,
   'https-port-taken': `${message}; choose another port with --https-port`,

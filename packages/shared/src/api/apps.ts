@@ -17,12 +17,10 @@ import {
   strings,
 } from './fields.ts';
 
-const hosts = array(
-  object({
-    host: string(),
-    url: nullable(string(), 'Where clients reach the host. Null if an edit has removed its routes.'),
-  }),
-);
+const hostFields = {
+  host: string(),
+  url: nullable(string(), 'Where clients reach the host. Null if an edit has removed its routes.'),
+};
 
 const versionFields = {
   revision: integer('The revision of the configuration that stored this version of the app.'),
@@ -32,7 +30,7 @@ const versionFields = {
 
 const summaryFields = {
   name: string(),
-  hosts,
+  hosts: array(object(hostFields)),
   pools: strings(),
   certificates: strings(),
   listener: nullable(string(), 'The listener that the app has to itself.'),
@@ -59,7 +57,9 @@ const AppDetailSchema = object({
 const AppOutcomeSchema = object({
   name: string(),
   change: oneOf(['created', 'changed', 'unchanged', 'deleted']),
-  hosts,
+  hosts: array(
+    object({ ...hostFields, certificates: optional(strings('The certificates that the file gives the host.')) }),
+  ),
   edits: array(
     ChangeSchema,
     'The edits that applying the file alone undoes, so a write needs `edits`. `before` is the applied value, and `after` the current one.',
@@ -72,7 +72,7 @@ const AppOutcomeSchema = object({
     'The hosts that HTTP keeps serving until their certificate is issued. Repeating the request then adds the redirect.',
   ),
   interimCertificates: optional(
-    strings('The certificates that stay until their successors are issued. Repeating the request then removes them.'),
+    strings('The certificates that stay until their successors are issued. The cluster then removes them.'),
   ),
 });
 

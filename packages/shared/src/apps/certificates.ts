@@ -1,8 +1,8 @@
 /** Decides whether a host uses HTTPS, and selects or orders its certificate. docs/expose.md has the rules as a table. */
 import { certificateFacts } from '../certificate-facts.ts';
-import { DEFAULT_ACME_DIRECTORY } from '../schema/index.ts';
 import { type Acme, type Certificate, type Document, freeName, namesOf } from './document.ts';
 import { isAddress, isForHost, isPublicName } from './hosts.ts';
+import { directoryOf, findOrder, isLetsEncrypt, type Order, orderOf } from './orders.ts';
 import { PlacementError } from './placement-error.ts';
 import type { App } from './schema.ts';
 
@@ -12,8 +12,14 @@ export interface CertificateContext extends Pick<Document, 'listeners' | 'certif
   readonly mayShare: (certificate: Certificate) => boolean;
   /** True for a certificate of another app. Its wildcard is used if it comes from the CA that this app would ask. */
   readonly mayBorrow?: (certificate: Certificate) => boolean;
-  /** Settings for a certificate that is ordered anyway. Unlike the `acme` of an app, they cause no order. */
-  readonly orderSettings?: App['acme'];
+  /** Whether the cluster has a valid certificate for the ACME entry with this name. */
+  readonly isIssued: (certificate: string) => boolean;
+  /** True for a certificate that is there only because an earlier file of the app asked for it. */
+  readonly isFormer?: (certificate: Certificate) => boolean;
+  /** The orders that the app got with the same `acme` as it has now. */
+  readonly keptOrders?: readonly Certificate[];
+  /** Decides on the settings of an order, for a site that has no file. */
+  readonly order?: (stored: Acme | undefined) => Order;
 }
 
 export interface CertificateChoice {
@@ -21,26 +27,56 @@ export interface CertificateChoice {
   readonly presented: readonly Certificate[];
   /** The certificate that is ordered for this host alone, if any. */
   readonly ordered: Certificate | null;
+  readonly warning?: string | undefined;
 }
 
 const using = (...presented: Certificate[]): CertificateChoice => ({ presented, ordered: null });
 
-export function chooseCertificate(app: App, host: string, context: CertificateContext): CertificateChoice {
+/** `chosen` are the orders for the app's other hosts, with its wildcards among them. */
+export function chooseCertificate(
+  app: App,
+  host: string,
+  context: CertificateContext,
+  chosen: readonly Certificate[] = [],
+): CertificateChoice {
   const { certificates: own = [], certificate: wanted } = app;
   if (app.plainHttp === true) return using();
   if (wanted) return using(named([...own, ...context.certificates], wanted));
   const covering = own.filter((item) => Boolean(item.acme ?? item.keyPem) && covers(item, host));
   if (covering.length > 0) return using(...covering);
   const shared = context.certificates.filter(context.mayShare);
-  const ordered = shared.find(({ acme }) => acme?.domains.length === 1 && acme.domains[0] === host);
-  if (ordered !== undefined) return withOrder(ordered, host, app.acme ?? context.orderSettings);
-  const usable = existingCertificate(app, host, shared, context);
-  if (usable !== undefined) return using(usable);
-  if (!app.acme && !isPublicName(host)) return currentCertificate(shared, host, context);
-  return newOrder(app, host, context);
+  const { former = [], others = [] } = Object.groupBy(shared, (item) =>
+    context.isFormer?.(item) ? 'former' : 'others',
+  );
+  const [stored, kept] = [findOrder(shared, host), findOrder(context.keptOrders ?? [], host)?.acme ?? undefined];
+  const order = (): Order =>
+    context.order?.(stored?.acme ?? undefined) ??
+    orderOf(app, host, { ...context, ofCluster: ordersIn(others), ofApp: ordersIn(former), kept });
+  const common = commonCertificate(app, host, [...chosen, ...others], context);
+  if (stored === undefined && common !== undefined) return using(common);
+  if (stored === undefined && !app.acme && !isPublicName(host)) return currentCertificate(shared, host, context);
+  // The app's order gives way to what a new cluster would use, unless the same file would then get another CA.
+  const isReady = common !== undefined && (chosen.includes(common) || isAvailable(common, context));
+  if (isReady && stored !== undefined && former.includes(stored))
+    if (kept === undefined || (common.acme && directoryOf(common.acme) === directoryOf(order().settings)))
+      return using(common);
+  if (stored === undefined && isAddress(host))
+    throw new PlacementError('acme-for-address', `needs a host name, but ${host} is an address`);
+  const { settings, warning } = order();
+  const isMoved = stored === undefined || directoryOf(stored.acme) !== directoryOf(settings);
+  if (isMoved && !isPublicName(host) && isLetsEncrypt(settings))
+    throw new PlacementError('private-name', `no public CA issues certificates for ${host}`);
+  const name = stored?.name ?? freeName(host, namesOf([...chosen, ...context.certificates, ...own]));
+  const ordered = { ...stored, name, acme: { ...settings, domains: [host] } };
+  return { presented: [ordered], ordered, warning };
 }
 
-function existingCertificate(app: App, host: string, shared: readonly Certificate[], context: CertificateContext) {
+const ordersIn = (certificates: readonly Certificate[]): Acme[] => certificates.flatMap(({ acme }) => acme ?? []);
+
+const isAvailable = ({ name, acme }: Certificate, { isIssued }: CertificateContext): boolean => !acme || isIssued(name);
+
+/** Returns a certificate that the host can share with others. One that is not issued yet is the last choice. */
+function commonCertificate(app: App, host: string, shared: readonly Certificate[], context: CertificateContext) {
   const wildcard = wildcardOf(host);
   const hasName = ({ acme }: Certificate, name: string): boolean => acme?.domains.includes(name) === true;
   // Other certificates than these may be client certificates for backends.
@@ -50,18 +86,22 @@ function existingCertificate(app: App, host: string, shared: readonly Certificat
   );
   if (app.acme)
     return candidates.find((item) => hasName(item, host) || (hasName(item, wildcard) && app.hosts.includes(wildcard)));
-  const valid = candidates.filter((item) => Boolean(item.acme) || !isExpired(item, context.nowMs));
   const isBorrowed = (item: Certificate): boolean =>
-    host !== wildcard && hasName(item, wildcard) && context.mayBorrow?.(item) === true && hasDefaultCa(item, context);
-  return valid.find(({ name }) => presented.has(name)) ?? valid[0] ?? context.certificates.find(isBorrowed);
+    host !== wildcard &&
+    hasName(item, wildcard) &&
+    context.mayBorrow?.(item) === true &&
+    directoryOf(item.acme) === directoryOf(context.settings?.acme);
+  const usable = [
+    ...candidates
+      .filter((item) => Boolean(item.acme) || !isExpired(item, context.nowMs))
+      .toSorted((a, b) => Number(presented.has(b.name)) - Number(presented.has(a.name))),
+    ...context.certificates.filter(isBorrowed),
+  ];
+  return usable.find((item) => isAvailable(item, context)) ?? usable[0];
 }
 
-function hasDefaultCa({ acme }: Certificate, { settings }: CertificateContext): boolean {
-  const wanted = settings?.acme?.directory;
-  return (wanted ?? DEFAULT_ACME_DIRECTORY) === (acme?.directory ?? DEFAULT_ACME_DIRECTORY);
-}
-
-const wildcardOf = (host: string): string => host.replace(/^[^.]+\./, '*.');
+/** A wildcard in a certificate stands for exactly one label (RFC 9525 §6.3). */
+export const wildcardOf = (host: string): string => host.replace(/^[^.]+\./, '*.');
 
 /** A site that has HTTPS keeps it, even if its certificate has expired or has another name. */
 function currentCertificate(shared: readonly Certificate[], host: string, { listeners }: CertificateContext) {
@@ -73,61 +113,12 @@ function currentCertificate(shared: readonly Certificate[], host: string, { list
   return current === undefined ? using() : using(current);
 }
 
-function newOrder(app: App, host: string, context: CertificateContext): CertificateChoice {
-  const { certificates, orderSettings } = context;
-  const settings = app.acme ?? orderSettings;
-  if (isAddress(host)) throw new PlacementError('acme-for-address', `needs a host name, but ${host} is an address`);
-  const acme: Acme = { ...defaultAccount(app, context, settings?.directory), domains: [host] };
-  if (!isPublicName(host) && isLetsEncrypt(settings?.directory ?? acme.directory))
-    throw new PlacementError('private-name', `no public CA issues certificates for ${host}`);
-  const name = freeName(host, namesOf([...certificates, ...(app.certificates ?? [])]));
-  return withOrder({ name, acme }, host, settings);
-}
-
-/** Without a directory, the cluster uses Let's Encrypt. */
-const isLetsEncrypt = (directory: string | undefined): boolean =>
-  directory === undefined || URL.parse(directory)?.hostname.endsWith('.letsencrypt.org') === true;
-
 function named(certificates: readonly Certificate[], name: string): Certificate {
   const found = certificates.find((item) => item.name === name);
   if (found === undefined) throw new PlacementError('unknown-certificate', `there is no certificate "${name}"`);
   return found;
 }
 
-/**
- * Without the setting `acme`, a further site uses the CA of the cluster's own certificates, so that a forgotten setting does not
- * send an internal name to a public CA. The next choice is the app's own CA. That of another app is never used.
- */
-function defaultAccount(
-  { hosts }: App,
-  context: CertificateContext,
-  wanted: string | undefined,
-): Omit<Acme, 'domains'> {
-  const orders = context.certificates.filter(context.mayShare).flatMap(({ acme }) => acme ?? []);
-  const { own = [], others = [] } = Object.groupBy(orders, ({ domains }) =>
-    domains.every((domain) => hosts.includes(domain)) ? 'own' : 'others',
-  );
-  const candidates = [[context.settings?.acme ?? []].flat(), others, own]
-    .map((all) => all.filter(({ directory }) => wanted === undefined || directory === wanted))
-    .find((all) => all.length > 0);
-  if (new Set(candidates?.map(({ directory }) => directory)).size > 1)
-    throw new PlacementError(
-      'several-cas',
-      'the certificates of this cluster have different CAs, and settings.acme is not set',
-    );
-  const fields = Object.entries(candidates?.[0] ?? {});
-  return Object.fromEntries(fields.filter(([key]) => ['directory', 'ca', 'email', 'eab'].includes(key)));
-}
-
-function withOrder(certificate: Certificate, host: string, settings: App['acme']): CertificateChoice {
-  const { ca: _ca, eab: _eab, ...portable }: Acme = certificate.acme ?? { domains: [host] };
-  // The trust anchor and the account binding belong to the previous CA.
-  const isSameCa = settings?.directory === undefined || settings.directory === portable.directory;
-  const ordered = { ...certificate, acme: { ...(isSameCa && certificate.acme), ...portable, ...settings } };
-  return { presented: [ordered], ordered };
-}
-
-/** A wildcard in a certificate stands for exactly one label (RFC 9525 §6.3). */
 export function covers({ acme, certPem = '' }: Certificate, host: string): boolean {
   const names = acme?.domains ?? certificateFacts(certPem)?.dnsNames ?? [];
   return names.includes(host) || names.includes(wildcardOf(host));

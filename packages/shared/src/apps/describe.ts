@@ -1,10 +1,12 @@
 /** The inverse of `expandApp`: reads a running site as an app. Applying that app changes no response. */
+import { isSame } from '../merge.ts';
 import { accessFilters, admitsRequests, isProtected } from '../route-order/index.ts';
 import { PoolSchema, RouteSchema } from '../schema/index.ts';
 import { omitDefaults } from '../traversal.ts';
 import { covers } from './certificates.ts';
 import { type Document, freeName, type Listener, namesOf, type Pool, type Route } from './document.ts';
-import { isForHost, servesHttp } from './hosts.ts';
+import { isForHost, isPublicName, servesHttp } from './hosts.ts';
+import { directoryOf, findOrder, shortSettings } from './orders.ts';
 import { type App, DEFAULT_PORTS } from './schema.ts';
 import { asRuleOf, isPoolShared, leadingRefusals, poolsOf, type SiteView, viewOf } from './site-view.ts';
 
@@ -79,12 +81,16 @@ function portsOf({ tls, port }: Listener, redirecting: Listener | undefined): Pa
   };
 }
 
-/** A certificate that was ordered for this host alone needs no field, and then belongs to the app. */
-function certificateOf({ certificates }: Document, { listener: { tls }, host }: SiteView): Partial<App> {
+/** A certificate that was ordered for this host alone then belongs to the app, whose file must therefore have its settings. */
+function certificateOf({ certificates, settings }: Document, { listener: { tls }, host }: SiteView): Partial<App> {
   if (!tls) return {};
   const presented = certificates.filter(({ name }) => tls.certificates.includes(name));
-  const ordered = certificates.find(({ acme }) => acme?.domains.length === 1 && acme.domains[0] === host);
-  if (ordered !== undefined && presented.includes(ordered)) return {};
+  const order = findOrder(presented, host)?.acme;
+  if (order) {
+    const [acme, common] = [shortSettings(order), shortSettings(settings?.acme ?? {})];
+    if (isPublicName(host) && isSame(Object.entries(acme).sort(), Object.entries(common).sort())) return {};
+    return { acme: { directory: directoryOf(order), ...acme } };
+  }
   const covering = presented.find((certificate) => covers(certificate, host));
   return { certificate: tls.certificateByName?.[host] ?? covering?.name ?? tls.certificates[0] ?? null };
 }

@@ -8,6 +8,7 @@ export * from './document.ts';
 export * from './expand.ts';
 export * from './host-routes.ts';
 export * from './hosts.ts';
+export * from './orders.ts';
 export * from './placement.ts';
 export * from './resources.ts';
 export * from './schema.ts';

@@ -3,7 +3,7 @@ export type PlacementObstacle =
   | 'unknown-certificate'
   | 'acme-for-address'
   | 'private-name'
-  | 'several-cas'
+  | 'unnamed-ca'
   | 'several-listeners'
   | 'http-port-taken'
   | 'https-port-taken'

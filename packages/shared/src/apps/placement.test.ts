@@ -42,7 +42,9 @@ it('uses a presented certificate only if it may be shared, and otherwise takes n
 
 it("uses the cluster's wildcard even if no listener has it yet, unless the app asks for its own order", () => {
   expect(place({}, { certificates: [wildcard] })).toMatchObject({ ordered: [], hosts: [{ certificates: ['all'] }] });
-  expect(place({ acme: {} }, { listeners: [secure], certificates: [wildcard] }).ordered).toHaveLength(1);
+  expect(
+    place({ acme: { directory: DIRECTORY } }, { listeners: [secure], certificates: [wildcard] }).ordered,
+  ).toHaveLength(1);
 });
 
 it.each([{}, { acme: { challenge: 'dns-01' as const } }])(
@@ -71,12 +73,6 @@ it("uses the wildcard of another app only if it comes from the cluster's CA", ()
   expect(place({}, { ...cluster, settings: { acme: { directory: DIRECTORY } } }).ordered).toEqual([]);
 });
 
-it('applies `orderSettings` to an order without causing one', () => {
-  const orderSettings = { directory: DIRECTORY };
-  const { ordered } = place({ hosts: ['shop.example.com', 'shop.test'] }, { orderSettings });
-  expect(ordered.map(({ acme }) => acme)).toEqual([{ domains: ['shop.example.com'], directory: DIRECTORY }]);
-});
-
 it('defers the redirect only while HTTP serves a host whose certificate is not issued', () => {
   const isDeferred = (route: object, isIssued: boolean) =>
     place({}, { listeners: [{ ...web, routes: [route] }], isIssued: () => isIssued }).hosts[0]!.isRedirectDeferred;
@@ -86,13 +82,12 @@ it('defers the redirect only while HTTP serves a host whose certificate is not i
 });
 
 const onAddress = (ip: string) => ({ ...web, name: ip, addresses: [ip] });
-const otherCa = { name: 'other', acme: { domains: ['b.test'], directory: 'https://other.test/' } };
 
 it.each<[string, Partial<App>, Partial<Cluster>]>([
   ['unknown-certificate', { certificate: 'none' }, {}],
   ['acme-for-address', { hosts: ['10.0.0.1'], acme: {} }, {}],
   ['private-name', { hosts: ['a.test'], acme: {} }, {}],
-  ['several-cas', { hosts: ['shop.example.org'] }, { certificates: [wildcard, otherCa] }],
+  ['unnamed-ca', { hosts: ['shop.example.org'] }, { certificates: [wildcard] }],
   ['several-listeners', {}, { listeners: [onAddress('10.0.0.1'), onAddress('10.0.0.2')] }],
   ['http-port-taken', {}, { listeners: [web], ownerOfListener: () => 'blog' }],
   ['https-port-taken', {}, { listeners: [{ ...secure, protocol: 'tcp' }] }],

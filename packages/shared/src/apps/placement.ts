@@ -12,8 +12,6 @@ export { PlacementError, type PlacementObstacle } from './placement-error.ts';
 type Scheme = 'http' | 'https';
 
 export interface Cluster extends CertificateContext, Pick<Document, 'steering'> {
-  /** Whether the cluster has a valid certificate for the ACME entry with this name. */
-  readonly isIssued: (certificate: string) => boolean;
   /** Returns the name of the app that has the listener to itself, if any. */
   readonly ownerOfListener: (listener: string) => string | undefined;
 }
@@ -36,17 +34,17 @@ export interface Placement {
   readonly ordered: readonly Certificate[];
   /** The name of the listener that the app has to itself, because it has `listener` settings. */
   readonly ownListener: string | null;
+  /** They concern the app's `acme`. */
+  readonly warnings?: readonly string[];
 }
 
 /** Throws a `PlacementError` if the app does not fit. */
 export function choosePlacement(app: App, cluster: Cluster): Placement {
-  const ordered: Certificate[] = [];
+  const [ordered, warnings]: [Certificate[], string[]] = [[], []];
   const choose = (host: string) => {
-    const mayShare = (item: Certificate): boolean => ordered.includes(item) || cluster.mayShare(item);
-    const known =
-      ordered.length === 0 ? cluster : { ...cluster, mayShare, certificates: [...ordered, ...cluster.certificates] };
-    const choice = chooseCertificate(app, host, known);
+    const choice = chooseCertificate(app, host, cluster, ordered);
     if (choice.ordered !== null) ordered.push(choice.ordered);
+    if (choice.warning !== undefined) warnings.push(choice.warning);
     return choice.presented;
   };
   // The wildcards go first, because the other hosts can use their certificates.
@@ -73,7 +71,7 @@ export function choosePlacement(app: App, cluster: Cluster): Placement {
       isRedirectDeferred: isPending && plain !== undefined && servesPlainly(plain, host),
     };
   });
-  return { hosts, ordered, ownListener: app.listener ? ((https ?? http)?.name ?? null) : null };
+  return { hosts, ordered, warnings, ownListener: app.listener ? ((https ?? http)?.name ?? null) : null };
 }
 
 /** Whether requests for the host get anything but a redirect to HTTPS, also through a route for many hosts. */

@@ -107,7 +107,7 @@ async function listenersByCertificate(client: ApiClient): Promise<ReadonlyMap<st
 }
 
 export function listCommand(): Command {
-  return apiCommand('list', 'List the configured certificates and their expiry dates')
+  return apiCommand('list', 'List the configured certificates with their expiry dates and CAs')
     .action(async (_options, command: Command) => {
       const { client, format } = apiContext(command);
       const { items } = await client.get('GET /v1/certificates');
@@ -116,7 +116,11 @@ export function listCommand(): Command {
       const hasAcme = items.some(({ acme }) => acme !== undefined);
       const ordered = hasAcme ? (await client.get('GET /v1/acme/certificates')).items : [];
       const uploaded = items.filter(({ acme }) => acme === undefined);
-      const rows = [...viewsOf(uploaded, users), ...ordered.map((item) => acmeView(item, users))];
+      const directories = new Map(items.map(({ name, acme }) => [name, acme?.directory ?? '']));
+      const rows = [
+        ...viewsOf(uploaded, users),
+        ...ordered.map((item) => acmeView(item, directories.get(item.name), users)),
+      ];
       rows.sort((a, b) => a.daysLeft - b.daysLeft);
       const columns = [
         { title: 'name', get: ({ name }: View) => name },
@@ -125,11 +129,14 @@ export function listCommand(): Command {
         { title: 'days left', get: ({ validTo, daysLeft }: View) => (validTo === '' ? '-' : daysLeft) },
         { title: 'listeners', get: ({ listeners }: View) => listeners.join(', ') || '-' },
         ...(hasAcme ? [{ title: 'acme', get: ({ acme }: View) => acmeText(acme) }] : []),
+        { title: 'ca', get: ({ ca, acme }: View) => (acme ? URL.parse(ca)?.host : ca) || '-' },
       ];
       show(renderList(format, { value: { items: rows }, rows, columns }));
       for (const { name, missingIssuer: missing, acme } of format === 'table' ? rows : []) {
         if (missing !== null) remark(colors.yellow(oneLine(`warning: ${name} ${chainAdvice(missing)}`)));
         if (acme?.status === 'failing') remark(colors.yellow(oneLine(`warning: ${name}: ${acme.fault}`)));
+        if (acme?.renewAt === null && acme.validTo !== null)
+          remark(`${name}: clients get the previous certificate until this CA has issued the new one`);
         if (acme?.advice) remark(`  ${oneLine(acme.advice)}`);
         if (acme?.explanationUrl)
           remark(oneLine(`${name}: the CA explains the renewal time at ${acme.explanationUrl}`));
@@ -156,11 +163,17 @@ interface View {
   readonly validTo: string;
   readonly daysLeft: number;
   readonly listeners: readonly string[];
+  /** The ACME directory of an order, or the issuer of an upload. */
+  readonly ca: string;
   readonly missingIssuer: string | null;
   readonly acme?: AcmeCertificate;
 }
 
-function acmeView(acme: AcmeCertificate, users: ReadonlyMap<string, readonly string[]>): View {
+function acmeView(
+  acme: AcmeCertificate,
+  directory: string | undefined,
+  users: ReadonlyMap<string, readonly string[]>,
+): View {
   const { name, domains, validTo } = acme;
   return {
     name,
@@ -168,6 +181,7 @@ function acmeView(acme: AcmeCertificate, users: ReadonlyMap<string, readonly str
     validTo: validTo ?? '',
     daysLeft: validTo === null ? 0 : Math.floor((Date.parse(validTo) - Date.now()) / DAY_MS),
     listeners: users.get(name) ?? [],
+    ca: directory ?? '',
     missingIssuer: null,
     acme,
   };
@@ -190,6 +204,7 @@ function viewsOf(items: readonly CertificateConfig[], users: ReadonlyMap<string,
       validTo: Number.isFinite(endMs) ? new Date(endMs).toISOString() : '',
       daysLeft: Math.floor((endMs - Date.now()) / DAY_MS),
       listeners: users.get(name) ?? [],
+      ca: oneLine(/^CN=(.*)$/m.exec(chain[0]?.issuer ?? '')?.[1] ?? chain[0]?.issuer ?? ''),
       missingIssuer: keyPem === '' ? null : missingIssuer(chain, authorities),
     };
   });

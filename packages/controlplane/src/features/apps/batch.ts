@@ -3,6 +3,7 @@ import { type ErrorDetail, FlotillaError } from '@flotilla/shared';
 import { type Certificate, type ListenerRef, siteOf, widerHosts } from '@flotilla/shared/apps';
 import { ERRORS_MAX_COUNT } from '@flotilla/shared/schema';
 import type { ReadonlyState } from '../../state-machine/index.ts';
+import { rowsOf } from '../configuration/state/index.ts';
 import { CertificateChoice } from './certificate-choice.ts';
 import { type LiveRoutes, readRoutes } from './site.ts';
 import { keyOf, liveApp, namesIn } from './state/rows.ts';
@@ -29,6 +30,8 @@ export class Batch {
   readonly newCertificates = new Map<string, Certificate>();
   /** The first app of the request that lists each host and certificate. */
   readonly listedBy = new Map<string, string>();
+  /** One certificate for each CA that the cluster uses outside of apps and providers. */
+  readonly clusterOrders: readonly string[];
   readonly #hosts = new Set<string>();
   /** The names under which these apps are stored. */
   readonly #stored = new Set<string>();
@@ -50,6 +53,10 @@ export class Batch {
     }
     this.routes = readRoutes(state, new Set([...this.#hosts].flatMap((host) => [host, ...widerHosts(host)])));
     this.uses = new Uses(state, new CertificateChoice(state));
+    const orders = Iterator.from(rowsOf(state, 'certificates').entries()).flatMap(([name, { acme }]) =>
+      acme && !state.appClaims.has(keyOf('certificate', name)) ? [[acme.directory, name] as const] : [],
+    );
+    this.clusterOrders = [...new Map(orders).values()];
   }
 
   /** The old name counts only if the two have a host in common, because a file may mention it long after it was reused. */

@@ -1,10 +1,10 @@
 /** Predicts which certificate a listener presents for a name, without reading all of them for each request. */
 import type { StoredCertificate, StoredListener } from '@flotilla/shared';
+import { wildcardOf } from '@flotilla/shared/apps';
 import { certificateFacts } from '@flotilla/shared/runtime';
 import { acmeDomains } from '@flotilla/shared/schema';
 import type { ReadonlyState } from '../../state-machine/index.ts';
-import { ownerOf, servedCertificate } from '../configuration/state/index.ts';
-import { keyOf } from './state/rows.ts';
+import { servedCertificate } from '../configuration/state/index.ts';
 
 const namesByRow = new WeakMap<object, readonly string[]>();
 const positionsByList = new WeakMap<object, ReadonlyMap<string, number>>();
@@ -18,8 +18,7 @@ export function serverNames(row: StoredCertificate | undefined): readonly string
   );
 }
 
-/** A wildcard in a certificate stands for exactly one label. */
-export const wildcardOf = (host: string): string => host.replace(/^[^.]+\./, '*.');
+export { wildcardOf };
 
 /** Returns the index of a certificate in the listener's `tls.certificates`, or -1 if it is not listed. */
 export function positionOn({ tls }: StoredListener, name: string): number {
@@ -39,8 +38,6 @@ interface Index {
   readonly digest: string;
   /** The certificates that have each server name. */
   readonly byServerName: ReadonlyMap<string, readonly string[]>;
-  /** The certificates of each ACME directory. */
-  readonly byDirectory: ReadonlyMap<string, readonly string[]>;
 }
 
 function indexOf(state: ReadonlyState): Index {
@@ -48,20 +45,11 @@ function indexOf(state: ReadonlyState): Index {
   const digest = `${certificates.lo} ${certificates.hi}`;
   const known = indexes.get(certificates);
   if (known?.digest === digest) return known;
-  const index = { digest, byServerName: new Map<string, string[]>(), byDirectory: new Map<string, string[]>() };
-  for (const [name, row] of certificates.entries()) {
+  const index = { digest, byServerName: new Map<string, string[]>() };
+  for (const [name, row] of certificates.entries())
     for (const serverName of serverNames(row)) index.byServerName.getOrInsert(serverName, []).push(name);
-    if (row.acme) index.byDirectory.getOrInsert(row.acme.directory, []).push(name);
-  }
   indexes.set(certificates, index);
   return index;
-}
-
-/** Returns one certificate for each CA that the cluster uses outside of apps and providers. */
-export function acmeModels(state: ReadonlyState): string[] {
-  const isShared = (name: string): boolean =>
-    !state.appClaims.has(keyOf('certificate', name)) && !ownerOf(state, { kind: 'certificate', name });
-  return [...indexOf(state).byDirectory.values()].flatMap((names) => names.find(isShared) ?? []);
 }
 
 export class CertificateChoice {
@@ -88,7 +76,7 @@ export class CertificateChoice {
   }
 
   /** Returns null if the host gets the listener's default. Unless `isNow` is set, all orders count as issued. */
-  chosen(listenerName: string, host: string, isNow = false): string | null {
+  chosen(listenerName: string, host: string, isNow = false, without: readonly string[] = []): string | null {
     const listener = this.#state.listeners.get(listenerName);
     if (!listener?.tls) return null;
     const { certificateByName: byName } = listener.tls;
@@ -96,6 +84,7 @@ export class CertificateChoice {
       const mapped = byName && Object.hasOwn(byName, serverName) ? [byName[serverName] ?? ''] : [];
       const [first] = (byName === undefined ? this.named(serverName) : mapped)
         .filter((name) => positionOn(listener, name) !== -1 && (!isNow || servedCertificate(this.#state, name)))
+        .filter((name) => !without.includes(name))
         .toSorted((a, b) => positionOn(listener, a) - positionOn(listener, b));
       if (first !== undefined) return first;
     }

@@ -4,7 +4,8 @@ import { type App, DEFAULT_PORTS, type ListenerRef } from '@flotilla/shared/apps
 import type { ControlSettings } from '../../ports.ts';
 import { type Origin, originName } from './site.ts';
 
-export type NodePorts = Pick<ControlSettings, 'nodeId' | 'portOffset' | 'publishedPorts'>;
+export type NodePorts = Pick<ControlSettings, 'nodeId' | 'portOffset' | 'publishedPorts'> &
+  Partial<Pick<ControlSettings, 'acmeDnsHook'>>;
 
 /** Returns null if the port is not published. */
 export function clientPort({ portOffset, publishedPorts = [] }: NodePorts, port: number): number | null {

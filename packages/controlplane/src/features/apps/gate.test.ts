@@ -189,20 +189,6 @@ it('takes the host and the containers of a label with takeOver, and reports the 
   expect(providedRivals(log.state)).toEqual([]);
 });
 
-it("orders from the cluster's CA, or else from the app's own, but never from that of another app", () => {
-  const directoryOf = (name: string) => log.state.certificates.get(name)?.acme?.directory;
-  const site = (name: string, ...hosts: string[]) => appOf(name, { hosts: hosts.map((host) => `${host}.example.com`) });
-  log.apply({ ...site('lab', 'lab'), acme: ACME });
-  log.apply([site('shop', 'shop'), site('lab', 'lab', 'test')]);
-  log.applyCluster({ ...clusterWith([]), settings: { acme: { directory: 'https://corp.test/acme' } } });
-  log.apply(site('shop', 'shop', 'www'));
-  expect(['shop', 'test', 'www'].map((name) => directoryOf(`${name}-example-com`))).toEqual([
-    expect.stringContaining('letsencrypt.org'),
-    ACME.directory,
-    'https://corp.test/acme',
-  ]);
-});
-
 it('warns of a host that the certificate lacks, as for a cluster file', () => {
   put('certificate', 'shop', shop);
   const file = appOf('shop', { certificate: 'shop' });

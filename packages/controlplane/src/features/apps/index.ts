@@ -10,10 +10,22 @@ import { appRoutes } from './routes.ts';
 
 export { Holdings, type ItemKind } from './holdings.ts';
 
+const RETIRE_EVERY_MS = 5_000;
+
 export const apps: Feature = (services) => ({
   routes: (app) => appRoutes(app, configContext(services), services.settings),
   loadAppKeeper: async () => (await import('./keep-apps.ts')).keepApps,
   loadAppGate: async () => (services.api.host().state.appClaims.size === 0 ? undefined : import('./gate.ts')),
+  attach({ host }) {
+    let nextMs = 0;
+    const run = async (): Promise<void> => {
+      if (host.state.appClaims.size === 0 || host.state.certificates.size === 0 || performance.now() < nextMs) return;
+      nextMs = performance.now() + RETIRE_EVERY_MS;
+      const draft = (await import('./retire.ts')).retirement(host.state);
+      if (draft !== null) await host.proposeOwn(draft);
+    };
+    return { leaderTasks: [{ run }] };
+  },
   clusterFindings: (state) => [
     ...takenHosts(state),
     ...findingOf(providedRivals(state), {

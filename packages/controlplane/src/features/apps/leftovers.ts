@@ -1,13 +1,15 @@
 /** Decides which of the listeners, pools and certificates that apps no longer need are removed. Nothing in use is. */
-import { type ErrorDetail, isSame, type StoredListener } from '@flotilla/shared';
-import type { ReadonlyState } from '../../state-machine/index.ts';
+import { type ErrorDetail, isSame, LEVEL_OF, type StoredListener } from '@flotilla/shared';
+import { type App, namesOf } from '@flotilla/shared/apps';
+import { clusterLevel, type ReadonlyState } from '../../state-machine/index.ts';
 import { type Delta, planDeltaRows, rowsOf, servedCertificate, stateAfter } from '../configuration/state/index.ts';
 import { hostsOfTarget } from './build-delta.ts';
-import { CertificateChoice } from './certificate-choice.ts';
+import { CertificateChoice, serverNames } from './certificate-choice.ts';
 import { joinPath } from './file-paths.ts';
 import { invalidApps } from './parse.ts';
 import { type LiveRoutes, storedListener } from './site.ts';
 import { currentVersion, keyOf, namesIn } from './state/rows.ts';
+import type { AppRow } from './state/tables.ts';
 import type { Target } from './target.ts';
 import { Uses, userText } from './uses.ts';
 import { appOf } from './versions.ts';
@@ -36,7 +38,10 @@ export function findLeftovers(
   const owned = new Set(targets.flatMap(({ owns }) => [...(owns ?? [])]));
   const candidates = new Map(
     targets.flatMap((target) =>
-      [...target.leftovers, ...droppedUpload(state, target)]
+      [
+        ...target.leftovers,
+        ...droppedUpload(state, target.previous, target.owns && target.app).map((name) => keyOf('certificate', name)),
+      ]
         .filter((key) => !owned.has(key))
         .map((key) => [key, target] as const),
     ),
@@ -86,16 +91,21 @@ export function findLeftovers(
     [...origins.keys()].flatMap((user) => (presentedTo(user) ?? []).map((name) => [name, user] as const)),
   );
   const isIssued = (name: string): boolean => servedCertificate(after, name) !== undefined;
+  const leaving = existing('certificate').filter((name) => !presenters.has(name));
   // An order can refer to a CA bundle, so the orders are decided first.
   const isOrder = (name: string): number => Number(after.certificates.get(name)?.acme !== undefined);
   for (const name of existing('certificate').toSorted((a, b) => isOrder(b) - isOrder(a))) {
     const [key, users] = [keyOf('certificate', name), uses.ofCertificate(name)];
     // A host that gets other certificates needs this one only until they are issued.
-    const { served = [], others = [] } = Object.groupBy(users, (user) =>
-      presentedTo(user)?.length ? 'served' : 'others',
-    );
+    const others = users.filter((user) => !presentedTo(user)?.length);
     const target = candidates.get(key) as Target;
-    if (isIssued(name) && !presenters.has(name) && served.some((user) => !presentedTo(user)?.some(isIssued))) {
+    const mayOwn = others.length === 0 || state.appClaims.has(key);
+    if (
+      mayOwn &&
+      isIssued(name) &&
+      !presenters.has(name) &&
+      uses.successorsOf(name, leaving).some((next) => !isIssued(next))
+    ) {
       interim.getOrInsert(target, []).push(key);
       warnings.push({
         path: joinPath(target.prefix, 'hosts'),
@@ -122,7 +132,7 @@ export function findLeftovers(
   for (const { name, protocol } of idle)
     if (protocol === 'http' && /^http(-\d+)?$/.test(name) && !hasOrders()) gone.add(keyOf('listener', name));
   const { unlisted, certificates = [] } = Object.groupBy(namesIn(gone, 'certificate'), (name) =>
-    isUpload(state, keyOf('certificate', name)) ? 'unlisted' : 'certificates',
+    isUpload(candidates.get(keyOf('certificate', name))?.previous, name) ? 'unlisted' : 'certificates',
   );
   const removed = {
     listeners: namesIn(gone, 'listener'),
@@ -132,17 +142,24 @@ export function findLeftovers(
   return { removals: { removed, ...(unlisted && { unlisted }) }, interim, warnings };
 }
 
-const isUpload = (state: ReadonlyState, key: string): boolean =>
-  state.scopedItems.has(key) && !state.appClaims.has(key);
+/** A certificate that a file has only referred to stays stored, because a rollback needs it. */
+const isUpload = (row: AppRow | undefined, name: string): boolean =>
+  (row?.versions ?? [])
+    .map(appOf)
+    .some((app) => app.certificate === name && !namesOf(app.certificates ?? []).includes(name));
 
 /**
- * A team cannot edit a listener, so its certificate has to leave when no app names it any more. It stays stored, because a
- * rollback needs it.
+ * Returns the upload that `app` no longer names, and that has to leave the listener so that visitors get its successor.
+ * A team's upload also leaves without one, because a team cannot edit a listener.
  */
-function droppedUpload(state: ReadonlyState, { app, previous, owns }: Target): string[] {
+export function droppedUpload(state: ReadonlyState, previous: AppRow | undefined, app: App | null): string[] {
   const name = previous && appOf(currentVersion(previous)).certificate;
-  if (!name || (owns !== null && app.certificate === name)) return [];
-  return [keyOf('certificate', name)].filter((key) => isUpload(state, key));
+  if (!name || app?.certificate === name || state.appClaims.has(keyOf('certificate', name))) return [];
+  const row = state.certificates.get(name);
+  const isReplaced =
+    !row?.acme && app?.plainHttp !== true && serverNames(row).some((host) => app?.hosts.includes(host));
+  const isDropped = state.scopedItems.has(keyOf('certificate', name)) || isReplaced;
+  return isDropped && clusterLevel(state) >= LEVEL_OF.apiTokens ? [name] : [];
 }
 
 /** Whether a shared listener has neither routes nor settings, so that nothing is lost if an app creates it again. */

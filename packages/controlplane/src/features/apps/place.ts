@@ -1,11 +1,14 @@
 /** Places an app in the cluster. `choosePlacement` gets only the few items that concern its hosts. */
+import { isDeepStrictEqual } from 'node:util';
 import { FlotillaError, type StoredListener } from '@flotilla/shared';
 import {
   type App,
   type Certificate,
   choosePlacement,
+  type CertificateContext,
   DEFAULT_PORTS,
   freeName,
+  namesOf,
   type Listener,
   type Placement,
   PlacementError,
@@ -24,19 +27,20 @@ import {
 } from '../configuration/state/index.ts';
 import { matchesAny } from '../tokens/index.ts';
 import type { Batch } from './batch.ts';
-import { acmeModels, positionOn, wildcardOf } from './certificate-choice.ts';
+import { positionOn, wildcardOf } from './certificate-choice.ts';
 import { joinPath } from './file-paths.ts';
+import { droppedUpload } from './leftovers.ts';
 import { listenerAt, listenersOn } from './host-views.ts';
 import { currentVersion, keyOf, namesIn } from './state/rows.ts';
 import type { AppRow } from './state/tables.ts';
 import type { Wish } from './target.ts';
-import { appOf } from './versions.ts';
+import { appOf, expansionOf, interimsOf } from './versions.ts';
 
 const REMEDIES: Readonly<Record<PlacementObstacle, readonly [path: string, remedy: string]>> = {
   'unknown-certificate': ['certificate', 'store it first, or add it to certificates'],
   'acme-for-address': ['acme', 'list a certificate for the address, or set plainHttp'],
   'private-name': ['acme', 'set acme.directory to your own CA, list a certificate, or set plainHttp'],
-  'several-cas': ['acme', 'select one with acme.directory'],
+  'unnamed-ca': ['acme', 'or name the CA for all apps in settings.acme'],
   'several-listeners': ['address', 'select one with address'],
   'http-port-taken': ['httpPort', 'use another port or address'],
   'https-port-taken': ['httpsPort', 'use another port or address'],
@@ -52,7 +56,6 @@ export const servesOthers = ({ state }: Pick<Batch, 'state'>, row: StoredListene
   Iterator.from(state.providedRoutes.entries()).some(([, { listener }]) => listener === row.name);
 
 export function placeApp(batch: Batch, wish: Wish, previous: AppRow | undefined): Placement {
-  const mayShare = sharingRule(batch, wish.app, previous);
   const { state, newListeners, newCertificates } = batch;
   const { app } = wish;
   const own = ownListenerOf(batch, app, previous);
@@ -86,9 +89,7 @@ export function placeApp(batch: Batch, wish: Wish, previous: AppRow | undefined)
       choosePlacement(app, {
         ...{ listeners, certificates, ownerOfListener, steering: activeSteering(state), nowMs: batch.options.nowMs },
         settings: readSettings(state),
-        mayShare: (item) => mayShare(item) && !isOfOtherTeam(state, item.name, app),
-        mayBorrow: ({ name }) => ![undefined, previous?.name].includes(state.appClaims.get(keyOf('certificate', name))),
-        isIssued: (name) => servedCertificate(state, name) !== undefined,
+        ...certificateRules(batch, wish, previous, certificates),
       }),
     ),
   );
@@ -155,7 +156,7 @@ function ownListenerOf(batch: Batch, app: App, previous: AppRow | undefined): st
 }
 
 /** Returns the certificates that the app could use, those whose names an order must avoid, and a model for each CA. */
-function certificatesFor({ state, uses, newCertificates, listedBy }: Batch, app: App): Certificate[] {
+function certificatesFor({ state, uses, newCertificates, listedBy, clusterOrders }: Batch, app: App): Certificate[] {
   const read = (name: string): Certificate | undefined =>
     state.certificates.get(name) ??
     newCertificates.get(name) ??
@@ -165,22 +166,46 @@ function certificatesFor({ state, uses, newCertificates, listedBy }: Batch, app:
     for (const taken: string[] = []; read(freeName(host, taken)) !== undefined; names.push(...taken))
       taken.push(freeName(host, taken));
   const defaults = Array.from(state.listeners.entries()).flatMap(([, { tls }]) => tls?.certificates[0] ?? []);
-  return [...new Set([app.certificate ?? '', ...names, ...defaults, ...acmeModels(state)])].flatMap(
+  return [...new Set([app.certificate ?? '', ...names, ...defaults, ...clusterOrders])].flatMap(
     (name) => read(name) ?? [],
   );
 }
 
-function sharingRule(batch: Batch, app: App, previous: AppRow | undefined): (certificate: Certificate) => boolean {
-  const { state, listedBy } = batch;
-  const listedBefore = previous === undefined ? [] : (appOf(currentVersion(previous)).certificates ?? []);
-  return ({ name, acme }) => {
+function certificateRules(
+  batch: Batch,
+  { app, restores }: Wish,
+  previous: AppRow | undefined,
+  certificates: readonly Certificate[],
+): Pick<CertificateContext, 'mayShare' | 'mayBorrow' | 'isIssued' | 'isFormer' | 'keptOrders'> {
+  const { state, listedBy, uses } = batch;
+  const version = previous && currentVersion(previous);
+  const before = version && appOf(version);
+  const listedBefore = namesOf(before?.certificates ?? []);
+  const asked = version ? [before?.certificate, ...namesOf(expansionOf(version).certificates)] : [];
+  const dropped = droppedUpload(state, previous, app).filter((name) =>
+    uses.ofCertificate(name).every((user) => batch.replaces(user)),
+  );
+  const restored = state.apps.get(app.app)?.versions.find(({ revision }) => revision === restores);
+  const isSameAcme = before === undefined || isDeepStrictEqual(before.acme ?? null, app.acme ?? null);
+  const isIssued = (name: string): boolean => servedCertificate(state, name) !== undefined;
+  const mayShare = ({ name, acme }: Certificate): boolean => {
     const key = keyOf('certificate', name);
-    if (rowsOf(state, 'certificates').get(name) === undefined || listedBy.has(key)) return false;
+    if (!rowsOf(state, 'certificates').get(name) || listedBy.has(key) || isOfOtherTeam(state, name, app)) return false;
     const owner = state.appClaims.get(key);
     if (owner === undefined) return true;
     // An order for a single host stays, even if the file used to list it, because a new one would take time.
     const isOrder = acme?.domains.length === 1 && app.hosts.includes(acme.domains[0] ?? '');
     if (owner !== previous?.name) return isOrder && batch.outsideOwner(key) === undefined;
-    return isOrder || !listedBefore.some((item) => item.name === name);
+    return isOrder || !listedBefore.includes(name);
+  };
+  const kept = certificates.filter((item) => isSameAcme && mayShare(item) && !listedBefore.includes(item.name));
+  return {
+    ...{ mayShare, isIssued, keptOrders: restored ? expansionOf(restored).certificates : kept },
+    mayBorrow: ({ name }) => ![undefined, previous?.name].includes(state.appClaims.get(keyOf('certificate', name))),
+    // A valid certificate that came with a takeover is not former, because no file has asked for it.
+    isFormer: ({ name }) =>
+      previous?.owns.includes(keyOf('certificate', name))
+        ? asked.includes(name) || !isIssued(name) || interimsOf(previous).includes(keyOf('certificate', name))
+        : dropped.includes(name),
   };
 }

@@ -105,7 +105,11 @@ export function planApp(batch: Batch, wish: Wish): Target {
       ...claims.takesOver,
     ],
     deferredRedirects: placement.hosts.flatMap(({ host, isRedirectDeferred }) => (isRedirectDeferred ? host : [])),
-    warnings: [...wish.warnings, ...leftListeners(app, taken, origins)],
+    warnings: [
+      ...wish.warnings,
+      ...(placement.warnings ?? []).map((message) => ({ path: 'acme', message })),
+      ...leftListeners(app, taken, origins),
+    ],
   };
 }
 

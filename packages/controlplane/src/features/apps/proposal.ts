@@ -117,13 +117,10 @@ function proposalOf(state: ReadonlyState, routes: LiveRoutes, targets: readonly 
     if (previous !== undefined && previous.name !== app.app) records.push({ name: previous.name, owns: null });
     if (isChanged) records.push({ name: app.app, owns, ...(version && { version }) });
     const change = owns === null ? 'deleted' : previous === undefined ? 'created' : isChanged ? 'changed' : 'unchanged';
-    const hosts = app.hosts.map((host) => ({
-      host,
-      url: urlOf(
-        node,
-        target.origins.filter((item) => item.host === host),
-      ),
-    }));
+    const hosts = app.hosts.map((host) => {
+      const origins = target.origins.filter((item) => item.host === host);
+      return { host, url: urlOf(node, origins), certificates: origins.flatMap((item) => item.certificates) };
+    });
     const interimCertificates = namesIn(interim.get(target) ?? [], 'certificate');
     const outcome = { name: app.app, change, hosts, edits, conflicts, takesOver, deferredRedirects } as const;
     return { ...outcome, ...(interimCertificates.length > 0 && { interimCertificates }) };

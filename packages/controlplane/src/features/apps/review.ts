@@ -138,7 +138,7 @@ function displacedHosts({ batch, after, uses }: Review, { owns }: Target, listen
   });
 }
 
-function orderWarnings({ after }: Review, { app, certificates }: Target): ErrorDetail[] {
+function orderWarnings({ after, batch }: Review, { app, certificates }: Target): ErrorDetail[] {
   return certificates.flatMap(({ name }) => {
     const acme = after.certificates.get(name)?.acme;
     if (acme === undefined) return [];
@@ -148,7 +148,13 @@ function orderWarnings({ after }: Review, { app, certificates }: Target): ErrorD
       dns,
       readSettings(after),
     );
-    return acmeWarnings(acme, certificatePath(app, name, '.acme'), answerable, { dns, level: clusterLevel(after) });
+    const hook = batch.options.node.acmeDnsHook ? ({ 'dns-01': 'all' } as const) : {};
+    return acmeWarnings(
+      acme,
+      certificatePath(app, name, '.acme'),
+      { ...answerable, ...hook },
+      { dns, level: clusterLevel(after) },
+    );
   });
 }
 

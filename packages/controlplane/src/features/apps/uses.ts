@@ -79,6 +79,17 @@ export class Uses {
     return (this.#referrers ??= itemUsers(this.#state)).get(key) ?? [];
   }
 
+  /** Returns the certificates that the sites with its names get, once those in `leaving` are gone and all are issued. */
+  successorsOf(name: string, leaving: readonly string[]): string[] {
+    const names = serverNames(this.#state.certificates.get(name));
+    return this.#presenting(name).flatMap(({ name: listener }) => {
+      const belowWildcards = names.filter((host) => this.hostsOn(listener).has(wildcardOf(host)));
+      return [...this.hostsNamed(listener, names), ...belowWildcards].flatMap(
+        (host) => this.choice.chosen(listener, host, false, leaving) ?? [],
+      );
+    });
+  }
+
   /** Returns the hosts that get the certificate because it is the default of their listener. */
   ofDefault(name: string): string[] {
     return this.#presenting(name)

@@ -20,6 +20,16 @@ export interface Expansion extends Resources {
 export const appOf = ({ app }: VersionContent): App => JSON.parse(app) as App;
 export const expansionOf = ({ expansion }: VersionContent): Expansion => JSON.parse(expansion) as Expansion;
 
+const interimsByRow = new WeakMap<AppRow, readonly string[]>();
+
+/** Returns the keys of the certificates that an app has only until their successors are issued. */
+export const interimsOf = (row: AppRow): readonly string[] =>
+  interimsByRow.getOrInsertComputed(row, () => {
+    const { certificates, listeners } = expansionOf(currentVersion(row));
+    const used = [...namesOf(certificates), ...listeners.flatMap(({ tls }) => tls?.certificates ?? [])];
+    return namesIn(row.owns, 'certificate').flatMap((name) => (used.includes(name) ? [] : keyOf('certificate', name)));
+  });
+
 export function versionContent(app: App, expansion: Expansion): VersionContent {
   const certificates = app.certificates?.map((item) => (item.keyPem ? { ...item, keyPem: KEPT_KEY } : item));
   // An order that is read back from the cluster has its defaults, but must equal the one that created it.
@@ -89,7 +99,8 @@ export function versionOfApps(
   const hash = createHash('sha256');
   for (const { app, hosts, renamedFrom } of apps) {
     const row = liveApp(state, app) ?? liveApp(state, renamedFrom ?? '');
-    const owns = row?.owns ?? [];
+    // The leader removes an interim certificate at any time, which must not fail a write.
+    const owns = row?.owns.filter((key) => !interimsOf(row).includes(key)) ?? [];
     const all = [...new Set([...namesIn(owns, 'host'), ...hosts])].toSorted();
     const site = withoutStates(readSite(state, byOrigin(all.flatMap((host) => routes.get(host) ?? [])), owns));
     const pems = namesIn(owns, 'certificate').map((name) => state.certificates.get(name)?.certPem);
