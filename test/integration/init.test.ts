@@ -1,6 +1,6 @@
 /** Tests a node from `flotilla init` that loses its data, or whose clock was wrong when it was set up. */
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { beforeEach, expect, it } from 'vitest';
@@ -58,6 +58,17 @@ it('creates no second cluster after the data is lost, and restores a backup with
   expect(await run(['doctor'], 1)).toMatch(/has no data\n.*members remove n1/);
 
   const [, keyId] = /Key-Id: (\w{8})/.exec(readFileSync(file('backup.json'), 'utf8'))!;
+  const key = readFileSync(file('key.txt'));
+  writeFileSync(file('key.txt'), 'ab'.repeat(32));
+  const wrongKey = `wrong key: the backup needs ${keyId}`;
+  expect(await run(['restore', file('backup.json')], 78)).toContain(wrongKey);
+  // On a new machine, there is only the key.
+  mkdirSync(file('new'));
+  renameSync(file('key.txt'), file('new/key.txt'));
+  const restore = ['restore', file('backup.json'), '--data-dir', file('new/data')];
+  expect((await flotilla(restore, { env: { FLOTILLA_DIR: file('new') } })).stderr).toContain(wrongKey);
+  writeFileSync(file('key.txt'), key, { mode: 0o600 });
+  rmSync(file('data'), { recursive: true });
   const printed = await run(['restore', file('backup.json')]);
   expect(printed).toContain(`need the encryption key ${keyId}.`);
   expect(printed).toMatch(/node --config .*flotilla\.yaml\n.*join-token/);

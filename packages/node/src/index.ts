@@ -3,7 +3,7 @@ export { runNode } from './run-node.ts';
 export { checkDocument, type DocumentCheck } from './check-document.ts';
 export { checkIngresses } from '@flotilla/kubernetes';
 export { readPidFile, removePidFile, writePidFile } from './pid-file.ts';
-export { readStoredLog, recoverDataDir, restoreInto } from './recovery.ts';
+export { keyIdsOf, readStoredLog, recoverDataDir, restoreInto } from './recovery.ts';
 export type { StoredEntry, StoredLog } from './recovery.ts';
 export { VERSION } from './version.ts';
 export * from './settings/index.ts';

@@ -3,6 +3,7 @@
  * second to the startup of the main thread and of every other command.
  */
 import type {
+  KeySources,
   readStoredLog as ReadLog,
   recoverDataDir as Recover,
   restoreInto as Restore,
@@ -21,6 +22,12 @@ export const recoverDataDir: typeof Recover = async (dataDir) => {
 export const restoreInto = async (dataDir: string, backup: Parameters<typeof Restore>[1]): Promise<void> => {
   const { restoreInto: restore } = await import('@flotilla/controlplane');
   await asOwnerOf(dataDir, async () => restore(dataDir, backup));
+};
+
+/** Returns the IDs of the encryption keys that a node with these settings has. */
+export const keyIdsOf = async (sources: KeySources): Promise<readonly string[]> => {
+  const { Keyring } = await import('@flotilla/controlplane');
+  return new Keyring(sources).configuredIds;
 };
 
 /** See `readStoredLog` of the control plane. */

@@ -31,6 +31,8 @@ import { checkLocalPaths } from './local-paths.ts';
 import { rateProblems } from './problems.ts';
 
 const DRAINED = 'is drained';
+/** The clusters of `flotilla demo` and `flotilla proxy`. */
+const TRIAL_CLUSTERS = ['demo', 'proxy'];
 
 export async function checkCluster(context: ApiContext, status: NodeStatus): Promise<Finding[]> {
   const { client } = context;
@@ -40,9 +42,11 @@ export async function checkCluster(context: ApiContext, status: NodeStatus): Pro
   try {
     members = (await client.get('GET /v1/members', { query: LOCAL_READ })).items;
     found.push(...rateMembership(members));
-    const stallsMs = new Map<string, number>();
+    const [stallsMs, writesBackups] = [new Map<string, number>(), new Map<string, boolean>()];
     const perMember = (
-      await Promise.all(members.map((member) => checkMember(context, member, status, { stallsMs, running })))
+      await Promise.all(
+        members.map((member) => checkMember(context, member, status, { stallsMs, running, writesBackups })),
+      )
     ).flat();
     const problems = await findProblems(client);
     // The warnings of a node are normally among the problems. Those of an older version are not, and its peers repeat them.
@@ -52,6 +56,12 @@ export async function checkCluster(context: ApiContext, status: NodeStatus): Pro
       message !== DRAINED &&
       (isQuoted(message, problems.list?.items ?? []) || (node !== status.node.id && status.warnings.includes(message)));
     found.push(...perMember.filter((finding) => !isRepeated(finding)));
+    found.push(
+      ...rateBackups(
+        status,
+        members.map(({ id }) => writesBackups.get(id)),
+      ),
+    );
     found.push(...(await checkRestart(client)), ...(await checkLocalPaths(client)));
     found.push(
       ...(await checkPorts(client, members, status.quorum)),
@@ -102,12 +112,32 @@ export function rateMembership(members: readonly Pick<MemberStatus, 'voter' | 'v
   return found;
 }
 
-/** Also adds the member to `running` if it runs, and its longest stall to `stallsMs`. */
+/** `writesBackups` has a value for each member, which is undefined if its metrics could not be read. */
+export function rateBackups(
+  { clusterName }: Pick<NodeStatus, 'clusterName'>,
+  writesBackups: readonly (boolean | undefined)[],
+): Finding[] {
+  const { skipped, warning } = findings('backups');
+  // Backups that fail or are overdue are among the problems.
+  if (TRIAL_CLUSTERS.includes(clusterName) || writesBackups.includes(true)) return [];
+  if (writesBackups.includes(undefined)) return [skipped('not all nodes could be asked')];
+  const fix = 'Add "backupDir: /var/lib/flotilla/backups" to the settings of the nodes, and restart them one by one.';
+  return [warning('no node writes daily backups', fix)];
+}
+
+/** What the checks of the whole cluster need to know about each member. */
+interface Collected {
+  readonly running: Set<string>;
+  readonly stallsMs: Map<string, number>;
+  readonly writesBackups: Map<string, boolean>;
+}
+
+/** Also adds the member to what is collected. */
 async function checkMember(
   context: ApiContext,
   member: MemberStatus,
   queried: NodeStatus,
-  { stallsMs, running }: { readonly stallsMs: Map<string, number>; readonly running: Set<string> },
+  { stallsMs, running, writesBackups }: Collected,
 ): Promise<Finding[]> {
   const { id, api, raft, alive } = member;
   const { client, clientOf, servers } = context;
@@ -140,6 +170,7 @@ async function checkMember(
     const metrics = await (isQueried ? client : clientOf(api)).text('/metrics');
     const stallSeconds = metricValue(metrics, 'flotilla_steering_longest_stall_seconds');
     if (stallSeconds !== null) stallsMs.set(id, stallSeconds * 1_000);
+    writesBackups.set(id, metricValue(metrics, 'flotilla_backup_failing') !== null);
     return [...found, ...rateMetrics(id, metrics, { sentMs, receivedMs: Date.now() })];
   } catch (error) {
     const message = `cannot read its clock, disk and open files from here: ${reasonOf(error)}`;

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { addressLifetimeSeconds, type MemberStatus, type NodeStatus } from '@flotilla/shared';
 import { freePorts } from '@flotilla/shared/testing';
 import { expect, it, onTestFinished } from 'vitest';
-import { rateMembership, rateMetrics, rateQuorum, rateStatus } from './cluster.ts';
+import { rateBackups, rateMembership, rateMetrics, rateQuorum, rateStatus } from './cluster.ts';
 import { condense } from './condense.ts';
 import { readLocalNode } from './examine.ts';
 import { type Finding, rateClock, rateFreeSpace, rateFsync, rateOpenFiles } from './finding.ts';
@@ -99,6 +99,18 @@ it('reads the time, write latency and open files from metrics, and skips those t
     'failure: 1000 of 1024 files are open',
   ]);
   expect(statusesOf(rateMetrics('n1', '', exchange))).toBe('skipped skipped skipped');
+});
+
+it('warns if no node writes backups, except in the demo', () => {
+  const rate = (clusterName: string, ...nodes: (boolean | undefined)[]) =>
+    statusesOf(rateBackups({ clusterName }, nodes));
+  const rated = [
+    rate('shop', false, false),
+    rate('shop', false, undefined),
+    rate('shop', false, true),
+    rate('demo', false),
+  ];
+  expect(rated).toEqual(['warning', 'skipped', '', '']);
 });
 
 it('warns of two voters and of mixed versions', () => {

@@ -11,6 +11,7 @@ export type CheckName =
   | 'peers'
   | 'lease'
   | 'restart'
+  | 'backups'
   | 'paths'
   | 'backends'
   | 'problems';

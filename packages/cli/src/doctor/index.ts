@@ -15,7 +15,7 @@ export function registerDoctor(program: Command): void {
   program.addCommand(
     apiCommand(
       'doctor',
-      'Check capabilities, ports, clocks, disks, file limits, peers and restarts, and show what to fix',
+      'Check capabilities, ports, clocks, disks, file limits, peers, restarts and backups, and show what to fix',
     )
       .option(
         '--config <file>',

@@ -32,10 +32,14 @@ export interface Installation {
   readonly owner: { readonly uid: number; readonly gid: number } | null;
 }
 
+const hasUnit = (): boolean => UNIT_DIRECTORIES.some((directory) => existsSync(join(directory, 'flotilla.service')));
+
+export const installationDirectory = (chosen: string | undefined): string =>
+  resolve(chosen || (isRoot() || hasUnit() ? SYSTEM_DIRECTORY : userDirectory()));
+
 /** Throws if the directory belongs to a node that was set up by hand. */
 export function chooseInstallation(chosen: string | undefined): Installation {
-  const hasUnit = UNIT_DIRECTORIES.some((directory) => existsSync(join(directory, 'flotilla.service')));
-  const directory = resolve(chosen || (isRoot() || hasUnit ? SYSTEM_DIRECTORY : userDirectory()));
+  const directory = installationDirectory(chosen);
   const isSystem = directory === SYSTEM_DIRECTORY;
   if (isSystem && !isRoot())
     throw new CliError(EXIT.failure, `only root can write to ${directory}; use sudo, or --dir for a node of your own`);
@@ -55,7 +59,7 @@ export function chooseInstallation(chosen: string | undefined): Installation {
       `this machine already has a node that was set up by hand (${directory}, ${dataDir}); nothing was changed.\n` +
         'To replace it, stop it, move its data directory away, and remove its node id from the settings.',
     );
-  const hasService = isSystem && hasUnit && existsSync('/run/systemd/system');
+  const hasService = isSystem && hasUnit() && existsSync('/run/systemd/system');
   const isRestored = existsSync(join(dataDir, DATA_FILES.restored));
   const owner = isSystem ? serviceUser() : null;
   // Backups should stay when the data directory is moved away, but the parent of a chosen one may not be writable.

@@ -103,6 +103,26 @@ async function restore(file: string, options: { dataDir?: string; config?: strin
   show('Restore on this machine only. If this replaces a cluster, stop all of its nodes first.');
   show(`If this is only a trial, start its nodes with ${TRIAL_FLAGS}.`);
   show(isConfigured && fromInit !== undefined ? stepsAfterInit(fromInit) : stepsForAnyNode(data, isConfigured));
+  // Another directory is for another node, whose keys are not known here.
+  if (configured === null || isConfigured) await checkKeys(backup, options.config ?? fromInit);
+}
+
+/** The data stays restored, because without the key it is still the best that is left. */
+async function checkKeys(backup: Backup, settingsFile: string | undefined): Promise<void> {
+  const { localKeyIds } = await import('./local-keys.ts');
+  const present = await localKeyIds(settingsFile);
+  const missing = neededKeyIds(backup).filter((id) => !present.includes(id));
+  if (present.length === 0 || missing.length === 0) return;
+  throw new CliError(
+    EXIT.configuration,
+    `this machine has the wrong key: the backup needs ${missing.join(', ')}, but a node would start with ${present.join(', ')}.\n` +
+      'The data is restored. Before you start the node, give it the key.txt from the time of the backup, or key.txt.archive.',
+  );
+}
+
+function neededKeyIds({ tables }: Backup): string[] {
+  const needed = JSON.stringify(Object.entries(tables).filter(([name]) => !DISPENSABLE_TABLES.has(name)));
+  return [...new Set(Array.from(needed.matchAll(KEY_ID), ([, id = '']) => id))].sort();
 }
 
 /** These entries hold no state of the cluster. A new file system already contains `lost+found`. */
@@ -136,10 +156,10 @@ With nodes that are set up by hand:
   2. Start the other nodes with empty data directories and FLOTILLA_JOIN=<API of that node> instead of FLOTILLA_PEERS.`;
 
 /** Returns warnings that the operator should read before starting a node from this backup. */
-function restoreWarnings({ config, tables }: Backup): string[] {
+function restoreWarnings(backup: Backup): string[] {
+  const { config, tables } = backup;
   const found: string[] = [];
-  const needed = JSON.stringify(Object.entries(tables).filter(([name]) => !DISPENSABLE_TABLES.has(name)));
-  const ids = [...new Set(Array.from(needed.matchAll(KEY_ID), ([, id = '']) => id))].sort();
+  const ids = neededKeyIds(backup);
   if (ids.length > 0)
     found.push(
       `The private keys and secrets in this backup need the encryption key${ids.length === 1 ? '' : 's'} ${ids.join(', ')}. ` +
