@@ -1,6 +1,8 @@
 /** A cluster obtains certificates from Pebble with every type of challenge, also if its leader dies meanwhile. */
 import { Resolver } from 'node:dns/promises';
 import { once } from 'node:events';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { connect } from 'node:tls';
 import { sendRequest } from '@flotilla/shared/runtime';
 import { CERTIFICATE_ONE, rounds, someOf, waitFor } from '@flotilla/shared/testing';
@@ -28,7 +30,7 @@ const entry = (name: string, settings: object = {}) => ({
 beforeAll(async () => {
   await pebble.start({ customer: EAB_KEY });
   const routes = [{ redirect: { host: 'www.acme.test' } }];
-  const names = ['first', 'alpn', 'rekeyed', 'moved', 'app', ...STEPS.map((_, at) => `step-${at}`)];
+  const names = ['first', 'alpn', 'rekeyed', 'moved', 'app', 'further', ...STEPS.map((_, at) => `step-${at}`)];
   cluster = await Cluster.start({
     backends: 0,
     env: { FLOTILLA_CLUSTER_SECRET: 'a secret that encrypts the keys of this test' },
@@ -111,7 +113,7 @@ async function failValidation(): Promise<void> {
   const reason = 'the CA cannot validate unknown.acme.test with http-01';
   await waitFor('the warning', async () => (await warnings()).includes(`cannot be obtained: ${reason}`));
   const { stdout, stderr } = await run('certs', 'list');
-  expect(stdout).toMatch(/unknown +unknown\.acme\.test +- +- +secure +failing, next attempt/);
+  expect(stdout).toMatch(/unknown +unknown\.acme\.test +- +- +secure +failing, next attempt \S+ +localhost:\d+$/m);
   expect(stderr).toContain(reason);
   for (const each of cluster.nodes) {
     expect(await each.isReady()).toBe(true);
@@ -195,17 +197,20 @@ it('keeps a site on HTTP while `expose` gets no certificate, and then redirects 
   await servedEverywhere(host);
 });
 
-it('orders the certificate of an app again for a rollback, and then restores its redirect', async () => {
+it('waits for the new CA of an app, orders its certificate again for a rollback, and then restores its redirect', async () => {
   await validateThrough(cluster.nodes);
   const [node] = cluster.nodes as [ClusterNode];
   const host = 'app.acme.test';
   const plain = { hosts: [host], httpPort: 8080, routes: [{ respond: { status: 200 } }] };
-  await write(node, 'PUT', '/v1/apps/app', {
-    ...plain,
-    httpsPort: 8081,
-    acme: { directory: pebble.directory, ca: 'pebble' },
-  });
+  const secure = { ...plain, httpsPort: 8081, acme: { directory: pebble.directory, ca: 'pebble' } };
+  await write(node, 'PUT', '/v1/apps/app', secure);
   await servedEverywhere(host);
+  const file = join(cluster.directory, 'app.json');
+  const acme = { directory: `${pebble.directory}-absent`, ca: 'pebble' };
+  writeFileSync(file, JSON.stringify({ app: 'app', ...secure, acme }));
+  const moved = await run('apply', file, '--yes', '--timeout', '1s');
+  expect([moved.code, moved.stdout]).toEqual([1, expect.not.stringContaining('Serving')]);
+  await write(node, 'PUT', '/v1/apps/app', secure);
   await write(node, 'PUT', '/v1/apps/app', { ...plain, plainHttp: true });
   const restored = await run('rollback', '--app', 'app');
   expect(restored.code, restored.stderr).toBe(0);
@@ -215,6 +220,19 @@ it('orders the certificate of an app again for a rollback, and then restores its
     agent: false,
   });
   expect(headers.location).toBe(`https://${host}:8081/`);
+  expect((await run('delete', 'app', 'app')).code).toBe(0);
+});
+
+it('removes the certificate of an app without a command, once its successor is issued', async () => {
+  await validateThrough(cluster.nodes);
+  const [node] = cluster.nodes as [ClusterNode];
+  const app = { hosts: ['app.acme.test'], httpPort: 8080, httpsPort: 8081, routes: [{ respond: { status: 200 } }] };
+  await write(node, 'PUT', '/v1/apps/app', { ...app, certificates: [entry('app')] });
+  await servedEverywhere('app.acme.test');
+  const both = { ...entry('app', { domains: ['app.acme.test', 'further.acme.test'] }), name: 'both' };
+  const certificatesOf = async () => (await node.call('GET', '/v1/apps/app')).body.certificates;
+  await write(node, 'PUT', '/v1/apps/app', { ...app, certificates: [both] });
+  await expect.poll(certificatesOf, { timeout: 45_000 }).toEqual(['both']);
   expect((await run('delete', 'app', 'app')).code).toBe(0);
 });
 

@@ -6,14 +6,6 @@ const ROLLOUTS = ['deploy', 'deploy broken', 'shift'];
 
 export const KNOWN_FAULTS: Readonly<Record<string, (violation: Violation) => boolean>> = {
   // ---- the files decide ----
-  'an app keeps a CA that its file no longer names': (it) => /the CA "staging" instead of "default"/.test(it.text),
-  'a wildcard that was never issued stays after the return to the previous file': (it) =>
-    it.step.options[0] === 'dns-key' && /wildcard.* was not issued|anna.* fails with .*cert/.test(it.text),
-  'the certificate of a host goes before the wildcard that replaces it is issued': (it) =>
-    it.step.options[0]?.startsWith('subdomains=') === true &&
-    it.app?.spec.certificate === 'ordered' &&
-    /anna.* fails with .*cert/.test(it.text),
-  'an app keeps an upload that its file no longer names': (it) => /the CA "own" instead of/.test(it.text),
   "a team's write makes the admin's cluster file fail": (it) =>
     it.app === null &&
     isIn(it, 'apply the cluster file') &&

@@ -18,6 +18,8 @@ export interface CertificateContext extends Pick<Document, 'listeners' | 'certif
   readonly isFormer?: (certificate: Certificate) => boolean;
   /** The orders that the app got with the same `acme` as it has now. */
   readonly keptOrders?: readonly Certificate[];
+  /** True for one of these that came with a takeover, or from a version that did not derive it from the files. */
+  readonly isInherited?: (certificate: Certificate) => boolean;
   /** Decides on the settings of an order, for a site that has no file. */
   readonly order?: (stored: Acme | undefined) => Order;
 }
@@ -48,10 +50,15 @@ export function chooseCertificate(
   const { former = [], others = [] } = Object.groupBy(shared, (item) =>
     context.isFormer?.(item) ? 'former' : 'others',
   );
-  const [stored, kept] = [findOrder(shared, host), findOrder(context.keptOrders ?? [], host)?.acme ?? undefined];
+  const [stored, kept] = [findOrder(shared, host), findOrder(context.keptOrders ?? [], host)];
+  const history = {
+    kept: kept?.acme ?? undefined,
+    isInherited: kept !== undefined && context.isInherited?.(kept) === true,
+  };
+  const [ofCluster, ofApp] = [others.filter((item) => item !== stored), stored ? [stored, ...former] : former];
   const order = (): Order =>
     context.order?.(stored?.acme ?? undefined) ??
-    orderOf(app, host, { ...context, ofCluster: ordersIn(others), ofApp: ordersIn(former), kept });
+    orderOf(app, host, { ...context, ofCluster: ordersIn(ofCluster), ofApp: ordersIn(ofApp), ...history });
   const common = commonCertificate(app, host, [...chosen, ...others], context);
   if (stored === undefined && common !== undefined) return using(common);
   if (stored === undefined && !app.acme && !isPublicName(host)) return currentCertificate(shared, host, context);

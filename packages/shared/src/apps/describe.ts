@@ -1,12 +1,11 @@
 /** The inverse of `expandApp`: reads a running site as an app. Applying that app changes no response. */
-import { isSame } from '../merge.ts';
 import { accessFilters, admitsRequests, isProtected } from '../route-order/index.ts';
 import { PoolSchema, RouteSchema } from '../schema/index.ts';
 import { omitDefaults } from '../traversal.ts';
 import { covers } from './certificates.ts';
 import { type Document, freeName, type Listener, namesOf, type Pool, type Route } from './document.ts';
 import { isForHost, isPublicName, servesHttp } from './hosts.ts';
-import { directoryOf, findOrder, shortSettings } from './orders.ts';
+import { directoryOf, findOrder, hasSameSettings, shortSettings } from './orders.ts';
 import { type App, DEFAULT_PORTS } from './schema.ts';
 import { asRuleOf, isPoolShared, leadingRefusals, poolsOf, type SiteView, viewOf } from './site-view.ts';
 
@@ -87,9 +86,8 @@ function certificateOf({ certificates, settings }: Document, { listener: { tls }
   const presented = certificates.filter(({ name }) => tls.certificates.includes(name));
   const order = findOrder(presented, host)?.acme;
   if (order) {
-    const [acme, common] = [shortSettings(order), shortSettings(settings?.acme ?? {})];
-    if (isPublicName(host) && isSame(Object.entries(acme).sort(), Object.entries(common).sort())) return {};
-    return { acme: { directory: directoryOf(order), ...acme } };
+    if (isPublicName(host) && hasSameSettings(order, settings?.acme ?? {})) return {};
+    return { acme: { directory: directoryOf(order), ...shortSettings(order) } };
   }
   const covering = presented.find((certificate) => covers(certificate, host));
   return { certificate: tls.certificateByName?.[host] ?? covering?.name ?? tls.certificates[0] ?? null };

@@ -1,4 +1,5 @@
 /** Derives the ACME settings for a host from its app's file and the cluster's settings. */
+import { isSame } from '../merge.ts';
 import { AcmeSchema, DEFAULT_ACME_DIRECTORY } from '../schema/index.ts';
 import { omitDefaults } from '../traversal.ts';
 import type { Acme, Certificate, Document } from './document.ts';
@@ -20,6 +21,8 @@ export interface OrderSources extends Pick<Document, 'settings'> {
   readonly ofApp: readonly Acme[];
   /** The host's order from before, if the file's `acme` is still the same. */
   readonly kept: Acme | undefined;
+  /** True if that order came with a takeover, or from a version that did not derive it from the files. */
+  readonly isInherited: boolean;
 }
 
 export const directoryOf = (acme?: OrderSettings | null): string => acme?.directory ?? DEFAULT_ACME_DIRECTORY;
@@ -39,28 +42,35 @@ export function shortSettings(acme: OrderSettings): OrderSettings {
   return settings;
 }
 
-const lineFor = (acme: OrderSettings): string => `acme: ${JSON.stringify(shortSettings(acme))}`;
+export const hasSameSettings = (a: OrderSettings, b: OrderSettings): boolean =>
+  isSame(Object.entries(shortSettings(a)).sort(), Object.entries(shortSettings(b)).sort());
+
+const lineFor = (acme: OrderSettings): string =>
+  `acme: ${JSON.stringify({ directory: directoryOf(acme), ...shortSettings(acme) })}`;
+
+const keeping = (host: string, settings: OrderSettings): Order => ({
+  settings,
+  warning: `the certificate of ${host} keeps a CA or settings that a new cluster would not give it; add the line ${lineFor(settings)}, or name another CA there`,
+});
 
 /** Throws if Let's Encrypt would learn of a name only because no file names the CA that is in use. */
-export function orderOf({ acme }: App, host: string, { settings, ofCluster, ofApp, kept }: OrderSources): Order {
+export function orderOf({ acme }: App, host: string, sources: OrderSources): Order {
+  const { settings, ofCluster, ofApp, kept, isInherited } = sources;
   const common = settings?.acme;
   const directory = acme?.directory ?? directoryOf(common);
   const account = [...(common ? [common] : []), ...ofCluster].find((item) => directoryOf(item) === directory);
   const wanted = { ...shortSettings(accountOf(account)), ...acme };
   const isDefault = acme?.directory === undefined && directory === DEFAULT_ACME_DIRECTORY;
-  // A `settings.acme` that has only an email address is no request to leave a private CA.
-  const staysWith = (order: Acme): boolean => isDefault && (!common || !isLetsEncrypt(order));
-  if (kept !== undefined && (directoryOf(kept) === directory || staysWith(kept))) {
-    // Earlier versions and takeovers give orders settings that no file names, and their renewals may depend on them.
-    const merged = { ...shortSettings(kept), ...(directoryOf(kept) === directory ? wanted : acme) };
-    if (Object.keys(merged).every((key) => key in wanted)) return { settings: wanted };
-    const warning = `the certificate of ${host} keeps settings that a new cluster would not give it; add the line ${lineFor(merged)}`;
-    return { settings: merged, warning };
+  if (kept !== undefined && (acme?.directory ?? directoryOf(kept)) === directoryOf(kept)) {
+    // Renewals may depend on what an order has inherited, such as a challenge, a CA bundle or an account.
+    const own = isInherited || (isDefault && !isLetsEncrypt(kept)) ? { ...shortSettings(kept), ...acme } : wanted;
+    if (!hasSameSettings(own, wanted)) return keeping(host, own);
+    if (directoryOf(kept) === directory) return { settings: wanted };
   }
   const inUse = [...ofApp, ...ofCluster].filter(({ domains }) => !common || domains.includes(host));
   const other = inUse.find((order) => isDefault && !isLetsEncrypt(order));
   if (other === undefined) return { settings: wanted };
-  const lines = `${lineFor({ ...accountOf(other), ...acme })}, or for Let's Encrypt acme: {"directory":"${directory}"}`;
+  const lines = `${lineFor({ ...accountOf(other), ...acme })}, or for Let's Encrypt ${lineFor(wanted)}`;
   throw new PlacementError(
     'unnamed-ca',
     `no CA is named for ${host}, but a private one is in use; add the line ${lines}`,

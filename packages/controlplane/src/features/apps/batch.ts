@@ -3,7 +3,6 @@ import { type ErrorDetail, FlotillaError } from '@flotilla/shared';
 import { type Certificate, type ListenerRef, siteOf, widerHosts } from '@flotilla/shared/apps';
 import { ERRORS_MAX_COUNT } from '@flotilla/shared/schema';
 import type { ReadonlyState } from '../../state-machine/index.ts';
-import { rowsOf } from '../configuration/state/index.ts';
 import { CertificateChoice } from './certificate-choice.ts';
 import { type LiveRoutes, readRoutes } from './site.ts';
 import { keyOf, liveApp, namesIn } from './state/rows.ts';
@@ -53,10 +52,11 @@ export class Batch {
     }
     this.routes = readRoutes(state, new Set([...this.#hosts].flatMap((host) => [host, ...widerHosts(host)])));
     this.uses = new Uses(state, new CertificateChoice(state));
-    const orders = Iterator.from(rowsOf(state, 'certificates').entries()).flatMap(([name, { acme }]) =>
-      acme && !state.appClaims.has(keyOf('certificate', name)) ? [[acme.directory, name] as const] : [],
+    const shared = (state.order.get('certificates') ?? []).filter(
+      (name) => !state.appClaims.has(keyOf('certificate', name)),
     );
-    this.clusterOrders = [...new Map(orders).values()];
+    const byCa = Map.groupBy(shared, (name) => state.certificates.get(name)?.acme?.directory);
+    this.clusterOrders = [...byCa].flatMap(([directory, names]) => (directory ? names.slice(0, 1) : []));
   }
 
   /** The old name counts only if the two have a host in common, because a file may mention it long after it was reused. */

@@ -64,7 +64,7 @@ describe('the CA', () => {
     expect(refusalOf(() => log.apply(shop('shop www')))).toContain('no CA is named for www.example.com');
   });
 
-  it.for([{}, { acme: { email: 'ops@example.com' } }])(
+  it.for([{}, { acme: { email: 'ops@example.com' } }, { acme: STAGING }])(
     'stays for a file that has inherited it, with %j',
     (settings) => {
       const inherited = { ...ACME, challenge: 'tls-alpn-01' };
@@ -75,12 +75,29 @@ describe('the CA', () => {
       log.apply(shop());
       const again = log.apply(shop());
       expect([again.changed, orderOf('old')]).toMatchObject([false, inherited]);
-      const acme = JSON.parse(/add the line acme: (.*)/.exec(warningsOf(again))![1]!);
+      const acme = JSON.parse(/add the line acme: (\{.*\})/.exec(warningsOf(again))![1]!);
       expect(warningsOf(log.apply(shop('shop', { acme })))).toBe('');
       log.rollBack('shop');
       expect(orderOf('old')).toMatchObject(inherited);
     },
   );
+});
+
+it('keeps the CA of a version from before an upgrade, until the file changes its acme', () => {
+  const proposal = log.propose(shop());
+  const records = JSON.parse(
+    JSON.stringify(proposal.records).replace(/\\"isDerived\\":true/, '\\"poolName\\":\\"shop\\"'),
+  );
+  log.must(log.commandOf({ ...proposal, records }));
+  expect(log.apply(shop()).changed).toBe(false);
+  log.applyCluster({ settings: { acme: ACME } });
+  expect(warningsOf(log.apply(shop('shop www')))).toContain(
+    `add the line acme: {"directory":"${DEFAULT_ACME_DIRECTORY}"}`,
+  );
+  log.apply(shop('shop www'));
+  expect([orderOf(), orderOf('www-example-com')]).toMatchObject([{ directory: DEFAULT_ACME_DIRECTORY }, ACME]);
+  log.apply(shop('shop www', { acme: {} }));
+  expect(orderOf()).toMatchObject(ACME);
 });
 
 describe('a valid certificate', () => {

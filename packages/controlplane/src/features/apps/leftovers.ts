@@ -132,7 +132,7 @@ export function findLeftovers(
   for (const { name, protocol } of idle)
     if (protocol === 'http' && /^http(-\d+)?$/.test(name) && !hasOrders()) gone.add(keyOf('listener', name));
   const { unlisted, certificates = [] } = Object.groupBy(namesIn(gone, 'certificate'), (name) =>
-    isUpload(candidates.get(keyOf('certificate', name))?.previous, name) ? 'unlisted' : 'certificates',
+    isUpload(state, candidates.get(keyOf('certificate', name))?.previous, name) ? 'unlisted' : 'certificates',
   );
   const removed = {
     listeners: namesIn(gone, 'listener'),
@@ -143,10 +143,11 @@ export function findLeftovers(
 }
 
 /** A certificate that a file has only referred to stays stored, because a rollback needs it. */
-const isUpload = (row: AppRow | undefined, name: string): boolean =>
-  (row?.versions ?? [])
-    .map(appOf)
-    .some((app) => app.certificate === name && !namesOf(app.certificates ?? []).includes(name));
+function isUpload(state: ReadonlyState, row: AppRow | undefined, name: string): boolean {
+  const refers = (app: App): boolean => app.certificate === name && !namesOf(app.certificates ?? []).includes(name);
+  const canUnlist = clusterLevel(state) >= LEVEL_OF.apiTokens && !state.certificates.get(name)?.acme;
+  return canUnlist && row?.versions.map(appOf).some(refers) === true;
+}
 
 /**
  * Returns the upload that `app` no longer names, and that has to leave the listener so that visitors get its successor.
@@ -155,11 +156,11 @@ const isUpload = (row: AppRow | undefined, name: string): boolean =>
 export function droppedUpload(state: ReadonlyState, previous: AppRow | undefined, app: App | null): string[] {
   const name = previous && appOf(currentVersion(previous)).certificate;
   if (!name || app?.certificate === name || state.appClaims.has(keyOf('certificate', name))) return [];
-  const row = state.certificates.get(name);
-  const isReplaced =
-    !row?.acme && app?.plainHttp !== true && serverNames(row).some((host) => app?.hosts.includes(host));
-  const isDropped = state.scopedItems.has(keyOf('certificate', name)) || isReplaced;
-  return isDropped && clusterLevel(state) >= LEVEL_OF.apiTokens ? [name] : [];
+  const names = serverNames(state.certificates.get(name));
+  const isReplaced = app?.plainHttp !== true && names.some((host) => app?.hosts.includes(host));
+  return isUpload(state, previous, name) && (isReplaced || state.scopedItems.has(keyOf('certificate', name)))
+    ? [name]
+    : [];
 }
 
 /** Whether a shared listener has neither routes nor settings, so that nothing is lost if an app creates it again. */

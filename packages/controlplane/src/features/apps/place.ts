@@ -176,16 +176,17 @@ function certificateRules(
   { app, restores }: Wish,
   previous: AppRow | undefined,
   certificates: readonly Certificate[],
-): Pick<CertificateContext, 'mayShare' | 'mayBorrow' | 'isIssued' | 'isFormer' | 'keptOrders'> {
+): Pick<CertificateContext, 'mayShare' | 'mayBorrow' | 'isIssued' | 'isFormer' | 'keptOrders' | 'isInherited'> {
   const { state, listedBy, uses } = batch;
   const version = previous && currentVersion(previous);
   const before = version && appOf(version);
   const listedBefore = namesOf(before?.certificates ?? []);
-  const asked = version ? [before?.certificate, ...namesOf(expansionOf(version).certificates)] : [];
   const dropped = droppedUpload(state, previous, app).filter((name) =>
     uses.ofCertificate(name).every((user) => batch.replaces(user)),
   );
   const restored = state.apps.get(app.app)?.versions.find(({ revision }) => revision === restores);
+  const [applied, earlier] = [version, restored ?? version].map((item) => item && expansionOf(item));
+  const asked = [before?.certificate, ...namesOf(applied?.certificates ?? [])];
   const isSameAcme = before === undefined || isDeepStrictEqual(before.acme ?? null, app.acme ?? null);
   const isIssued = (name: string): boolean => servedCertificate(state, name) !== undefined;
   const mayShare = ({ name, acme }: Certificate): boolean => {
@@ -200,7 +201,8 @@ function certificateRules(
   };
   const kept = certificates.filter((item) => isSameAcme && mayShare(item) && !listedBefore.includes(item.name));
   return {
-    ...{ mayShare, isIssued, keptOrders: restored ? expansionOf(restored).certificates : kept },
+    ...{ mayShare, isIssued, keptOrders: restored && earlier ? earlier.certificates : kept },
+    isInherited: ({ name }) => earlier?.isDerived !== true || !namesOf(earlier.certificates).includes(name),
     mayBorrow: ({ name }) => ![undefined, previous?.name].includes(state.appClaims.get(keyOf('certificate', name))),
     // A valid certificate that came with a takeover is not former, because no file has asked for it.
     isFormer: ({ name }) =>

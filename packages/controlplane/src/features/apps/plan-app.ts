@@ -128,7 +128,11 @@ function expand(
   const isSamePort = row !== undefined && httpsPortOf(appOf(currentVersion(row))) === httpsPortOf(app);
   const published = publishedHttpsPort(batch.options.node, app);
   const redirectPort = published && isSamePort ? (before?.redirectPort ?? published) : published;
-  const choices = { poolName, ...(redirectPort !== undefined && { redirectPort }) };
+  const choices = {
+    poolName,
+    isDerived: !placement.warnings?.length,
+    ...(redirectPort !== undefined && { redirectPort }),
+  };
   const resources = expandApp(app, placement, choices);
   return { ...resources, pools: resources.pools.map((pool) => withKnownIds(batch, pool, applied)), ...choices };
 }
@@ -189,8 +193,9 @@ function newVersion(
 ): VersionContent | undefined {
   const content = versionContent(app, expansion);
   const current = previous?.name === app.app ? currentVersion(previous) : undefined;
+  const resourcesOf = (version: VersionContent) => ({ ...expansionOf(version), isDerived: null });
   const isEqual =
-    current !== undefined && [appOf, expansionOf].every((read) => isDeepStrictEqual(read(current), read(content)));
+    current !== undefined && [appOf, resourcesOf].every((read) => isDeepStrictEqual(read(current), read(content)));
   // A file that agrees with a rollback becomes the version that later edits are compared with.
   if (isEqual && (restores !== undefined || current.restores === undefined)) return undefined;
   return { ...content, ...(restores !== undefined && { restores }) };

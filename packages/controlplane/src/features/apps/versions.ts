@@ -15,6 +15,8 @@ import type { AppRow, VersionContent, VersionRow } from './state/tables.ts';
 export interface Expansion extends Resources {
   readonly poolName: string;
   readonly redirectPort?: number;
+  /** True if its orders have only the settings of the file and the cluster. Versions up to 0.8.0 also inherited some. */
+  readonly isDerived?: boolean;
 }
 
 export const appOf = ({ app }: VersionContent): App => JSON.parse(app) as App;

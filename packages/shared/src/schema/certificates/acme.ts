@@ -62,7 +62,7 @@ const { directory, ca, email, eab } = AcmeSchema.properties;
 
 export const DefaultAcmeSchema = closed(
   { directory, ca, email, eab },
-  'The CA and the account for the new certificates of apps and of `expose`, unless they name their own. Existing certificates keep theirs.',
+  'The CA and the account for the certificates of apps and of `expose`, unless they name their own. An app follows a change when it is next applied.',
 );
 
 export type AcmeConfig = CompleteStatic<typeof AcmeSchema>;
