@@ -90,3 +90,11 @@ it('copies the refusals of a wildcard site, because the app goes ahead of them',
   const { app } = takeOver(cluster(web(refusal, { match: { host: '*.test' }, pool: 'shop' })));
   expect(app.routes).toMatchObject([{ match: { pathPrefix: '/.git' }, respond: { status: 403 } }, { pool: 'shop' }]);
 });
+
+it("writes the settings of a site's order into the app, so that the file gives the same CA", () => {
+  const acme = { directory: 'https://ca.test/directory', challenge: 'tls-alpn-01' };
+  const certificates = [{ name: 'one', acme: { ...acme, domains: [match.host] } }];
+  const document = stored({ ...cluster(secure({ match, pool: 'shop' })), certificates });
+  const result = takeOver(document);
+  expect([result.app.acme, result.document.certificates]).toEqual([acme, document.certificates]);
+});
