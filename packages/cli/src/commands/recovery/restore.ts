@@ -109,7 +109,7 @@ async function restore(file: string, options: { dataDir?: string; config?: strin
 
 /** The data stays restored, because without the key it is still the best that is left. */
 async function checkKeys(backup: Backup, settingsFile: string | undefined): Promise<void> {
-  const { localKeyIds } = await import('./local-keys.ts');
+  const { localKeyIds } = await import('../../setup/local-keys.ts');
   const present = await localKeyIds(settingsFile);
   const missing = neededKeyIds(backup).filter((id) => !present.includes(id));
   if (present.length === 0 || missing.length === 0) return;

@@ -15,7 +15,7 @@ import type { AppRow, VersionContent, VersionRow } from './state/tables.ts';
 export interface Expansion extends Resources {
   readonly poolName: string;
   readonly redirectPort?: number;
-  /** True if its orders have only the settings of the file and the cluster. Versions up to 0.8.0 also inherited some. */
+  /** True if its orders have only the settings of the file and the cluster. Otherwise they keep what they have. */
   readonly isDerived?: boolean;
 }
 

@@ -1,10 +1,14 @@
-/** Finds the encryption keys with which a node on this machine would start. */
+/**
+ * Finds the encryption keys with which a node on this machine would start.
+ *
+ * @entry `restore` compares them with those of a backup. `index.ts` is loaded by every command, and does not need them.
+ */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { keyIdsOf, resolveSettings, type SettingSources } from '@flotilla/node';
-import { SETTINGS_FILE } from '../../command-base/index.ts';
-import { installationDirectory } from '../../setup/installation.ts';
-import { CREDENTIAL_FILES } from '../../setup/write-node.ts';
+import { SETTINGS_FILE } from '../command-base/index.ts';
+import { installationDirectory } from './installation.ts';
+import { CREDENTIAL_FILES } from './write-node.ts';
 
 /** Returns nothing if there are no keys yet, or they cannot be read. */
 export async function localKeyIds(given: string | undefined): Promise<readonly string[]> {
