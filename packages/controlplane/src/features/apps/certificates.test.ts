@@ -3,6 +3,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { DEFAULT_ACME_DIRECTORY } from '@flotilla/shared/schema';
 import type { TestCommand } from '../../state-machine/testing/log.ts';
 import { certificateId } from '../acme/state/index.ts';
+import { Holdings } from './holdings.ts';
 import { retirement } from './retire.ts';
 import { AppLog } from './testing/app-log.ts';
 import { ACME, appOf, certificateOf, namesIn, refusalOf, warningsOf } from './testing/samples.ts';
@@ -155,6 +156,9 @@ it('replaces an upload that the file no longer names, and keeps it stored for a 
   expect(retire()).toEqual(['upload', 'shop-example-com']);
   issue('shop-example-com');
   expect(retire()).toEqual(['shop-example-com']);
+  const isHeldBy = (app: string) =>
+    new Holdings(log.state, { apps: [app], hosts: ['*.example.com'] }).has('certificate', 'upload');
+  expect(['shop', 'blog'].map(isHeldBy)).toEqual([true, false]);
   log.rollBack('shop');
   expect([presented(), namesIn(log, 'certificates')]).toEqual([['upload'], ['upload']]);
 });

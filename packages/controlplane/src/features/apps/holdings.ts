@@ -5,7 +5,7 @@ import type { ReadonlyState } from '../../state-machine/index.ts';
 import { matchesAny } from '../tokens/index.ts';
 import { type TokenPeriod, tokenPeriods } from '../tokens/state/index.ts';
 import { CertificateChoice, serverNames } from './certificate-choice.ts';
-import { currentVersion, liveApps, namesIn } from './state/rows.ts';
+import { liveApps, namesIn } from './state/rows.ts';
 import type { AppRow } from './state/tables.ts';
 import { Uses } from './uses.ts';
 import { appOf } from './versions.ts';
@@ -36,7 +36,7 @@ export class Holdings {
     if (app !== undefined || kind === 'host' || kind === 'pool') return this.hasApp(app);
     const { own, others } = this.usersOf(kind, name);
     if (this.hasStored(kind, name)) return own.length > 0 || others.length === 0;
-    return own.length > 0 && others.length === 0 && (kind === 'secret' || this.#isMeantForApps(name));
+    return others.length === 0 && (kind === 'secret' ? own.length > 0 : this.#isMeantForApps(name, own.length > 0));
   }
 
   hasStored(kind: ItemKind, name: string): boolean {
@@ -53,12 +53,15 @@ export class Holdings {
   }
 
   /** Any app below a wildcard of the cluster gets that certificate, which must not make it the app's. */
-  #isMeantForApps(name: string): boolean {
+  #isMeantForApps(name: string, isUsed: boolean): boolean {
     const row = this.state.certificates.get(name);
     const names = serverNames(row);
     if (row?.acme !== undefined || !names.every((host) => matchesAny(this.#scope.hosts, host))) return false;
-    const isNamed = (app: AppRow): boolean => this.hasApp(app.name) && appOf(currentVersion(app)).certificate === name;
-    return names.every((host) => this.has('host', host)) || liveApps(this.state).some(isNamed);
+    // An upload that the file no longer names has left the listener, but a rollback needs it.
+    const isNamed = ({ name: app, versions }: AppRow): boolean =>
+      this.hasApp(app) && versions.some((version) => appOf(version).certificate === name);
+    if (isUsed && names.every((host) => this.has('host', host))) return true;
+    return names.length > 0 && liveApps(this.state).some(isNamed);
   }
 
   namesOf(kind: 'host' | 'pool'): string[] {
