@@ -42,8 +42,10 @@ export function shortSettings(acme: OrderSettings): OrderSettings {
   return settings;
 }
 
-export const hasSameSettings = (a: OrderSettings, b: OrderSettings): boolean =>
-  isSame(Object.entries(shortSettings(a)).sort(), Object.entries(shortSettings(b)).sort());
+export function hasSameSettings(a: OrderSettings, b: OrderSettings): boolean {
+  const [left, right] = [shortSettings(a), shortSettings(b)];
+  return Object.keys({ ...left, ...right }).every((key) => isSame(Reflect.get(left, key), Reflect.get(right, key)));
+}
 
 const lineFor = (acme: OrderSettings): string =>
   `acme: ${JSON.stringify({ directory: directoryOf(acme), ...shortSettings(acme) })}`;
