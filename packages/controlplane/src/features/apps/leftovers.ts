@@ -100,12 +100,8 @@ export function findLeftovers(
     const others = users.filter((user) => !presentedTo(user)?.length);
     const target = candidates.get(key) as Target;
     const mayOwn = others.length === 0 || state.appClaims.has(key);
-    if (
-      mayOwn &&
-      isIssued(name) &&
-      !presenters.has(name) &&
-      uses.successorsOf(name, leaving).some((next) => !isIssued(next))
-    ) {
+    const isAwaiting = (): boolean => !uses.successorsOf(name, leaving).every(isIssued);
+    if (mayOwn && isIssued(name) && !presenters.has(name) && isAwaiting()) {
       interim.getOrInsert(target, []).push(key);
       warnings.push({
         path: joinPath(target.prefix, 'hosts'),
@@ -134,11 +130,7 @@ export function findLeftovers(
   const { unlisted, certificates = [] } = Object.groupBy(namesIn(gone, 'certificate'), (name) =>
     isUpload(state, candidates.get(keyOf('certificate', name))?.previous, name) ? 'unlisted' : 'certificates',
   );
-  const removed = {
-    listeners: namesIn(gone, 'listener'),
-    pools: namesIn(gone, 'pool'),
-    certificates,
-  };
+  const removed = { listeners: namesIn(gone, 'listener'), pools: namesIn(gone, 'pool'), certificates };
   return { removals: { removed, ...(unlisted && { unlisted }) }, interim, warnings };
 }
 
