@@ -181,6 +181,7 @@ export const REQUESTS: readonly RecordedRequest[] = [
   ['POST', '/v1/apps?dryRun=true', 200, { body: { apps: [{ ...APP, backends: ['127.0.0.1:10'] }] } }],
   ['PUT', '/v1/apps/{shop}/maintenance?wait=commit', 200, { body: { retryAfterMs: 60_000 } }],
   ['DELETE', '/v1/apps/{shop}/maintenance?wait=commit', 200],
+  ['GET', '/v1/config/owned', 200],
   ['GET', '/v1/apps', 200],
   ['GET', '/v1/apps/{shop}', 200],
   ['GET', '/v1/apps/{shop}/visits', 200],

@@ -272,7 +272,7 @@ it('leaves an app alone without --merge, also once the file drops it, and with -
   await save();
   await putApp('127.0.0.1:10');
   write('ac', { listeners });
-  expect(await expectApply([file], 'acs')).toContain('Keeping');
+  await expectApply([file], 'acs');
   await expectApply(['--overwrite', '--exact', file], 'acs');
   await call('DELETE', '/v1/apps/s');
 });

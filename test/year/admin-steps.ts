@@ -101,14 +101,23 @@ async function rollBack(scene: AdminScene): Promise<void> {
   const { revision } = await (await company.cluster.leader()).status();
   await company.must('route', 'http/old-site', '{ match: { host: old.test }, respond: { status: 410 } }');
   await scene.meanwhile();
-  await judged(scene, async () =>
-    succeeded('rollback', await company.run(company.admin, 'rollback', String(revision), '--yes')),
-  );
+  const run = (...flags: string[]) => company.run(company.admin, 'rollback', String(revision), '--yes', ...flags);
+  await judged(scene, async () => {
+    const whole = await run();
+    const isRefused = whole.text.includes('this rollback would also undo');
+    return succeeded('rollback', isRefused ? await run('--keep-apps') : whole);
+  });
+}
+
+interface Sent {
+  readonly body?: object;
+  readonly revision?: number;
 }
 
 /** Sends a request as a script of the admin does. */
-async function call({ cluster, admin }: Company, method: string, path: string, body?: object) {
-  const response = await (await cluster.leader()).call(method, path, { body, headers: { 'user-agent': 'script' } });
+async function call({ cluster, admin }: Company, method: string, path: string, { body, revision }: Sent = {}) {
+  const headers = { 'user-agent': 'script', ...(revision !== undefined && { 'if-match': `"${revision}"` }) };
+  const response = await (await cluster.leader()).call(method, path, { body, headers });
   admin.log.push(`${method} ${path} gets ${response.status}`);
   return response;
 }
@@ -117,7 +126,9 @@ async function denyThroughApi(scene: AdminScene): Promise<void> {
   const unwelcome = nextUnwelcome();
   await scene.meanwhile();
   await judged(scene, async () => {
-    const { status, text } = await call(scene.company, 'PATCH', '/v1/listeners/http?wait=all', { deny: [unwelcome] });
+    const { status, text } = await call(scene.company, 'PATCH', '/v1/listeners/http?wait=all', {
+      body: { deny: [unwelcome] },
+    });
     if (status !== 200)
       throw new Broken('served', `PATCH of the listener's deny gets ${status}: ${text.slice(0, 200)}`);
     return { text };
@@ -131,6 +142,7 @@ async function removeThroughApi(scene: AdminScene): Promise<void> {
   const app = busy.find(({ site, twin, hasEnded }) => !site.intent.isDeleted && twin === null && !hasEnded);
   if (app === undefined) return;
   const { site } = app;
+  const { revision } = await (await company.cluster.leader()).status();
   const { body } = await call(company, 'GET', '/v1/config');
   const isOthers = (item: unknown): boolean => !JSON.stringify(item).includes(site.name);
   const config = JSON.parse(JSON.stringify(body.config ?? body), (key, value: unknown) =>
@@ -140,7 +152,7 @@ async function removeThroughApi(scene: AdminScene): Promise<void> {
   site.allow({ isDeleted: true, isClosed: false });
   await judged({ ...scene, apps: scene.apps.filter((other) => other !== app) }, async () => {
     const query = options[0] === 'keep' ? '&keep=certificates,states' : '';
-    const { status, text } = await call(company, 'PUT', `/v1/config?wait=all${query}`, config);
+    const { status, text } = await call(company, 'PUT', `/v1/config?wait=all${query}`, { body: config, revision });
     site.note(`a script removes the app with PUT /v1/config?wait=all${query}, which gets ${status}`);
     if (status !== 200) site.allow(before);
     await app.attempt(() => site.confirm('truthful'));
@@ -155,9 +167,7 @@ async function addDefaultRoute(scene: AdminScene): Promise<void> {
   const server = await Object.assign(new Server(new Application('default', SIMPLEST)), { flaw: 'tls' }).start();
   scene.resources.defer(() => server.kill());
   await call(company, 'PUT', '/v1/pools/fallback', {
-    name: 'fallback',
-    health: { protocol: 'none' },
-    backends: [server.address],
+    body: { name: 'fallback', health: { protocol: 'none' }, backends: [server.address] },
   });
   await judged(scene, async () =>
     succeeded('route', await company.run(company.admin, 'route', 'http/default', '{ pool: fallback }')),

@@ -5,21 +5,6 @@ const isIn = ({ step }: Violation, ...names: string[]): boolean => names.include
 const ROLLOUTS = ['deploy', 'deploy broken', 'shift'];
 
 export const KNOWN_FAULTS: Readonly<Record<string, (violation: Violation) => boolean>> = {
-  // ---- the files decide ----
-  "a team's write makes the admin's cluster file fail": (it) =>
-    it.app === null &&
-    isIn(it, 'apply the cluster file') &&
-    it.step.options[1] !== 'merge' &&
-    /CONFLICT|REVISION_MISMATCH/.test(it.text),
-  'the cluster file brings a deleted app back': (it) =>
-    isIn(it, 'apply the cluster file') && /although the host was removed/.test(it.text),
-  "the admin's rollback reopens a closed app": (it) =>
-    isIn(it, 'roll the cluster back') && /although the app is closed/.test(it.text),
-  'PUT /v1/config with keep reports success, and keeps the app': (it) =>
-    isIn(it, 'remove through the API') &&
-    it.step.options[0] === 'keep' &&
-    /although the host was removed/.test(it.text),
-
   // ---- pools ----
   'a pool drops servers that work if DNS returns only some of them': (it) =>
     it.app?.features.discovery === 'some' && /logged out.* from another server/.test(it.text),

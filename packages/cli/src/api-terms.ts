@@ -11,6 +11,8 @@ const TERMS: readonly (readonly [api: string | RegExp, cli: string])[] = [
   ['reads with ?consistency=local', 'commands with --local'],
   [/GET \/v1\/config\/history(?![/?])/, `${FLOTILLA} history`],
   ['GET /v1/apps lists', `${FLOTILLA} apps lists`],
+  ['add "apps" to keep', 'add --keep-apps'],
+  ['the current flotilla get config', `${FLOTILLA} get config`],
   ['?takeOver=true', '--take-over'],
   ['?changeApps=*', "--change-apps '*'"],
   ['?changeApps=', '--change-apps '],

@@ -73,7 +73,7 @@ function answersOf(snapshot: RoutingSnapshot, app: string) {
 async function reset(world: World): Promise<void> {
   for (const { revision, endedAt } of (await succeed('GET', '/v1/guards')).items)
     if (endedAt === null) await succeed('POST', `/v1/guards/${revision}/confirm`);
-  await succeed('PUT', '/v1/config', await clusterFile(world, true));
+  await succeed('PUT', '/v1/config?changeApps=*', await clusterFile(world, true));
   const apps = await Promise.all(APPS.map((app) => appFile(world, app)));
   await succeed('POST', '/v1/apps?takeOver=true&edits=overwrite', { apps });
 }

@@ -6,5 +6,5 @@ import type { DocumentCheck } from '@flotilla/controlplane';
 export type { DocumentCheck } from '@flotilla/controlplane';
 
 /** See `checkDocument` of the control plane. */
-export const checkDocument = async (source: string | object): Promise<DocumentCheck> =>
-  (await import('@flotilla/controlplane')).checkDocument(source);
+export const checkDocument = async (source: string | object, mayHaveApps = false): Promise<DocumentCheck> =>
+  (await import('@flotilla/controlplane')).checkDocument(source, mayHaveApps);

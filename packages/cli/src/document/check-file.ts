@@ -3,6 +3,8 @@ import { checkDocument, type DocumentCheck } from '@flotilla/node';
 import type { ApiClient } from '../client/index.ts';
 import { type Affecting, remarkAffected } from '../guards/index.ts';
 import { type ConfigFiles, ConfigSource, printWarnings, readConfigFiles } from './config-source.ts';
+import { keepsApps } from './owned.ts';
+import { originOf } from './revision-line.ts';
 import { checkSettingsFile, isSettingsFile } from './settings-file.ts';
 
 /** Prints the warnings and throws the errors. Without a client, it works offline. */
@@ -12,8 +14,10 @@ export function checkFile(files: ConfigFiles, client: ApiClient | null, expandEn
 
 async function validate(source: ConfigSource, client: ApiClient | null): Promise<DocumentCheck> {
   const yaml = client === null ? '' : JSON.stringify(await source.canonical());
+  const query = client !== null && (await keepsApps(client)) ? 'keep=apps' : '';
+  const isSaved = originOf(source.text) !== null;
   const found = await source.withLocations<Partial<DocumentCheck> & Affecting>(
-    client === null ? checkDocument(source.document) : client.dryRun('PUT /v1/config', { yaml }),
+    client === null ? checkDocument(source.document, isSaved) : client.dryRun('PUT /v1/config', { query, yaml }),
   );
   source.warn(found.warnings ?? []);
   remarkAffected(found);

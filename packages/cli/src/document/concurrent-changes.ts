@@ -1,5 +1,6 @@
 /** Reads what the cluster has stored about a file, and applies the rule in `apply-rule.ts` to it. */
-import { type Config, FlotillaError, type RevisionSummary } from '@flotilla/shared';
+import { type Config, FlotillaError, isSame, type RevisionSummary } from '@flotilla/shared';
+import { type Owned, partsByKey, withoutBareListeners, withoutOwned } from '@flotilla/shared/apps';
 import { certificateDigest } from '@flotilla/shared/runtime';
 import { KEPT_SETTINGS } from '@flotilla/shared/schema';
 import type { ApiClient } from '../client/index.ts';
@@ -10,6 +11,7 @@ import type { FileBase } from './file-base.ts';
 import { contentAt } from './git-history.ts';
 import type { Version } from './lineage.ts';
 import { KEY_PLACEHOLDER, normalize, toDocument } from './normalize.ts';
+import { readOwned } from './owned.ts';
 import { type Archive, isStored, possibleBases } from './possible-bases.ts';
 
 export interface ConcurrentChanges {
@@ -17,8 +19,6 @@ export interface ConcurrentChanges {
   readonly items: readonly RevisionSummary[];
   readonly before: Config;
   readonly after: Config;
-  /** The file's content merged with the cluster's changes. */
-  readonly merged: object;
   /** Whether the merged content has the value of a secret, and not only its placeholder. */
   readonly hasSecretValues: boolean;
   /** Paths that the file and the cluster changed differently. */
@@ -27,6 +27,8 @@ export interface ConcurrentChanges {
 
 export interface Comparison {
   readonly decision: Decision;
+  /** What to send instead of the file: its content without copies of apps, and merged with the cluster's changes. */
+  readonly document?: object;
   /** Set if the decision is to merge. */
   readonly others?: ConcurrentChanges;
   /** The current revision, if the file has a revision comment. */
@@ -69,12 +71,14 @@ export async function compareWithCluster(
   const known = { revision, since: origin.revision, base, input: version?.id };
   const isBaseCertain = suspects.length === 0 && (base ?? version?.id) !== undefined;
   const replacing = { ...known, isBaseCertain, decision: { action: 'replace', isMerged: false } } as const;
-  if (
-    request.option === 'overwrite' ||
-    (items.length === 0 && suspects.length === 0 && (own === undefined || own === start))
-  )
-    return replacing;
   const file = normalize(request.document);
+  const described = file && partsByKey(file);
+  const readApps = () => readOwned(client, Math.min(saved.revision, origin.revision));
+  const isUnchanged = items.length === 0 && suspects.length === 0 && (own === undefined || own === start);
+  if (request.option === 'overwrite' || isUnchanged) {
+    const hasCopies = (await readApps()).some(({ keys }) => keys.some((key) => described?.has(key)));
+    if (!hasCopies) return replacing;
+  }
   // If the file is invalid, the API has the error message.
   if (file === null)
     await request.source.withLocations(client.dryRun('PUT /v1/config', { yaml: JSON.stringify(request.document) }));
@@ -83,16 +87,35 @@ export async function compareWithCluster(
     return { ...known, decision: { action: 'refuse', refusal: 'lost', paths: [] } };
   const archive = archiveOf(client, { ...request, history, file, current });
   const bases = await possibleBases(archive, file, fileBase);
-  const live = withAddedSecrets(comparable(current, file, request.isExact), bases.base, file);
-  const decision = decide({ ...request, versions: { ...bases, file, live } });
+  const apps = uneditedApps(await readApps(), file, bases.base);
+  const part = (config: Config): Config => withoutOwned(config, apps);
+  const versions = {
+    ...bases,
+    base: bases.base && part(bases.base),
+    alternatives: bases.alternatives.map(({ base: other, doubt }) => ({ base: other && part(other), doubt })),
+    file: part(file),
+    live: part(withAddedSecrets(comparable(current, file, request.isExact), bases.base, file)),
+  };
+  const decision = decide({ ...request, versions });
   const result = { ...known, decision, isBaseCertain: !bases.alternatives.some(({ doubt }) => doubt === 'lineage') };
-  if (decision.action !== 'merge' || bases.base === null) return result;
+  if (decision.action !== 'merge' || versions.base === null)
+    return { ...result, ...(!isSame(versions.file, file) && { document: toDocument(versions.file) }) };
   const { value, conflicts } = decision.merged;
   const hasSecretValues = value.secrets.some((secret) => secret.value !== KEY_PLACEHOLDER);
+  const onlyApps = apps.length > 0 && isSame(withoutBareListeners(value), withoutBareListeners(versions.file));
+  if (onlyApps && conflicts.length === 0)
+    return { ...result, decision: { action: 'replace', isMerged: true }, document: toDocument(value) };
   return {
     ...result,
-    others: { items, before: bases.base, after: live, merged: toDocument(value), hasSecretValues, conflicts },
+    document: toDocument(value),
+    others: { items, before: versions.base, after: versions.live, hasSecretValues, conflicts },
   };
+}
+
+/** A file may have copies of apps, because earlier versions saved them. Those count only if its author has edited them. */
+function uneditedApps(apps: Owned, file: Config, base: Config | null): Owned {
+  const [own, original] = [partsByKey(file), base && partsByKey(base)];
+  return apps.filter(({ keys }) => keys.every((key) => !own.has(key) || isSame(own.get(key), original?.get(key))));
 }
 
 function archiveOf(

@@ -7,6 +7,7 @@ export type { Comparison } from './concurrent-changes.ts';
 export type { ConfigFiles, ConfigSource, Merge } from './config-source.ts';
 export * from './document-file.ts';
 export * from './file-base.ts';
+export * from './owned.ts';
 export * from './revision-line.ts';
 export * from './strict.ts';
 

@@ -1,13 +1,13 @@
 /** Converts between documents and complete configurations, which can be compared and merged. */
 import type { Config } from '@flotilla/shared';
-import { compact, ConfigSchema, KEPT_KEY, validateConfig } from '@flotilla/shared/schema';
+import { compact, ConfigSchema, KEPT_KEY, NEWEST_LEVEL, validateConfig } from '@flotilla/shared/schema';
 
 /** Placeholder for a private key or secret that only the cluster has. */
 export const KEY_PLACEHOLDER = '-----BEGIN KEPT PRIVATE KEY-----';
 
-/** Returns the configuration with defaults filled in, or null if it is not valid for this version. */
+/** Returns the configuration with defaults filled in, or null if it is malformed. It may refer to what only apps have. */
 export function normalize(document: unknown): Config | null {
-  const validated = validateConfig(document, { get: () => KEY_PLACEHOLDER });
+  const validated = validateConfig(document, { get: () => KEY_PLACEHOLDER }, NEWEST_LEVEL, { checksRelations: false });
   return document !== null && validated.ok ? validated.config : null;
 }
 

@@ -151,7 +151,7 @@ export const WRITES: Readonly<Record<string, (world: World) => Write | Promise<W
       { path: '/v1/config?keep=apps', body },
       { path: '/v1/config?keep=certificates,states', body },
       { path: '/v1/config', body: JSON.stringify(body), headers: { 'content-type': 'application/yaml' } },
-      { path: '/v1/config', body, isException: true },
+      { path: '/v1/config?changeApps=*', body, isException: true },
     ]);
   },
   'POST /v1/config/inputs': async (world) => ({

@@ -212,6 +212,10 @@ const AppliedInputSchema = object({
   isEqual: boolean('False if that revision has values that the file does not have.'),
   isUndone: boolean('A guard has undone that revision.'),
 });
+export const OwnedSchema = object({
+  apps: array(object({ name: string(), keys: strings('Such as `host/shop.example.com` and `pool/shop`.') })),
+});
+
 export const AppliedInputsSchema = object({
   isSupported: boolean('False below feature level 8.'),
   storesBranches: optional(boolean('Whether a file may have `branch`, which needs feature level 9.')),

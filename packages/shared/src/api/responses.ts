@@ -89,6 +89,7 @@ export const RESPONSES = {
   'GET /v1/config': config.CompleteConfigSchema,
   'PUT /v1/config': writeOrDryRun,
   'GET /v1/config/schema': map(Type.Unknown(), 'A JSON Schema (draft 7).'),
+  'GET /v1/config/owned': config.OwnedSchema,
   'GET /v1/config/inputs': config.AppliedInputsSchema,
   'POST /v1/config/inputs': writeOrDryRun,
   'GET /v1/applied-commit': config.AppliedCommitResponseSchema,

@@ -9,7 +9,6 @@ import { type ApiClient, ApiError, joinQueries } from '../../client/index.ts';
 import { apiContext, confirm } from '../../command-base/index.ts';
 import {
   type ConfigFiles,
-  type ConfigSource,
   NO_ORIGIN,
   originAt,
   originOf,
@@ -33,6 +32,7 @@ import {
   type DryRunResult,
   identityOf,
   keepQuery,
+  keptValues,
   prepare,
   preview,
   type Proposal,
@@ -83,7 +83,7 @@ export async function applyClusterFile(files: ConfigFiles, options: ApplyOptions
   for (const text of surprises) remark(colors.yellow(`warning: ${text}`));
   if (options.strict === true) rejectWarnings([...source.warnings, ...surprises]);
   // After a merge, or if values were kept, the file differs from the new revision and must not name it.
-  const isEqual = others === undefined && (body.kept ?? []).length === 0;
+  const isEqual = merge === undefined && keptValues(body).length === 0;
   if (changes !== '' && (format === 'table' || options.yes !== true))
     print(others === undefined ? changes : `Changes in this file:\n${changes}`);
   remarkAffected(body);
@@ -126,15 +126,8 @@ const forceQuery = ({ force }: Choices): string => (force === true ? 'force=true
 const doubtfulOf = ({ isBaseCertain }: Proposal, { body }: DryRunResult): readonly string[] =>
   isBaseCertain === true ? [] : (body.doubtful ?? []);
 
-function conflictsOf({ others, hasApps }: Proposal, { body }: DryRunResult, { overwrite }: Choices): string[] {
-  if (overwrite === true) return [];
-  const prefixOf = (path: string): string => `${path.replace(/\[.*/, '')}.`;
-  const changed = body.diff.changes.map(({ path }) => prefixOf(path));
-  // Removing a site from the file contradicts nobody if an app has taken it over, because the app stays.
-  const takesEffect = (prefix: string): boolean =>
-    changed.some((path) => path.startsWith(prefix) || prefix.startsWith(path));
-  const conflicts = (others?.conflicts ?? []).filter((path) => !hasApps || takesEffect(prefixOf(path)));
-  return [...new Set([...conflicts, ...(body.conflicts ?? [])])];
+function conflictsOf({ others }: Proposal, { body }: DryRunResult, { overwrite }: Choices): string[] {
+  return overwrite === true ? [] : [...new Set([...(others?.conflicts ?? []), ...(body.conflicts ?? [])])];
 }
 
 /** Completes the decision with what only the server can compare: secrets, and the values that it keeps. */
@@ -248,9 +241,10 @@ async function advanceBase(
 }
 
 /** Compares without merging or keeping values. Returns null if the file needs a key or secret that is gone. */
-async function exactDiff(client: ApiClient, source: ConfigSource): Promise<ConfigDiff | null> {
+async function exactDiff(client: ApiClient, proposal: Proposal): Promise<ConfigDiff | null> {
+  const query = keepQuery(proposal, true);
   try {
-    return (await client.dryRun('PUT /v1/config', { yaml: JSON.stringify(await source.canonical()) })).diff;
+    return (await client.dryRun('PUT /v1/config', { query, yaml: JSON.stringify(proposal.own) })).diff;
   } catch (error) {
     if (error instanceof ApiError && error.code === 'INVALID_CONFIG') return null;
     throw error;
@@ -268,8 +262,8 @@ export async function diffClusterFile(files: ConfigFiles, options: DiffOptions, 
   remarkAffected(body);
   const refusal = await refusalOf(client, proposal, previewed, { yes: true });
   if (refusal !== null) remark(colors.yellow(`warning: apply --yes would fail: ${refusalText(refusal)}`));
-  const hidesDifferences = changes === '' && (others !== undefined || (body.kept ?? []).length > 0);
-  const diff = hidesDifferences ? await exactDiff(client, proposal.source) : body.diff;
+  const hidesDifferences = changes === '' && (others !== undefined || keptValues(body).length > 0);
+  const diff = hidesDifferences ? await exactDiff(client, proposal) : body.diff;
   if (format !== 'table') show(renderValue(format, diff ?? body.diff));
   if (diff?.changes.length === 0) return;
   if (hidesDifferences) remark('The file differs from the cluster, but only in values that apply does not replace.');

@@ -6,6 +6,7 @@ import {
   type ConfigFiles,
   type ConfigSource,
   type FileBase,
+  keepsApps,
   loadConcurrentChanges,
   loadConfigSource,
   type Merge,
@@ -50,7 +51,7 @@ export async function prepare(client: ApiClient, files: ConfigFiles, options: Pr
     isExact: options.exact === true,
   } as const;
   const comparison = await compareWithCluster(client, request, fileBase);
-  const merged = comparison.others?.merged;
+  const merged = comparison.document;
   return {
     ...comparison,
     source,
@@ -59,18 +60,8 @@ export async function prepare(client: ApiClient, files: ConfigFiles, options: Pr
     merge: merged && { merged, own },
     own,
     yaml: JSON.stringify(merged ?? own),
-    hasApps: await hasApps(client),
+    hasApps: await keepsApps(client),
   };
-}
-
-/** An older node lacks the route, and rejects `keep=apps`. */
-async function hasApps(client: ApiClient): Promise<boolean> {
-  try {
-    return (await client.get('GET /v1/apps')).items.length > 0;
-  } catch (error) {
-    if (error instanceof ApiError && error.code === 'NOT_FOUND') return false;
-    throw error;
-  }
 }
 
 /** Returns the query parameters that make the server keep apps, renewed certificates, rotated secrets and backend states. */
@@ -141,14 +132,13 @@ export async function dryRun(
   }
 }
 
+/** Apps always stay, so they are no difference between the file and the cluster. */
+export const keptValues = ({ kept = [] }: DryRunResponse): string[] => kept.filter((path) => !path.startsWith('apps.'));
+
 /** Prints the kept values and the warnings of a dry run. Returns the rendered diff, or '' if nothing changes. */
-export async function preview(
-  { source, merge }: Proposal,
-  { kept: all = [], warnings, diff }: DryRunResponse,
-): Promise<string> {
-  const { apps = [], kept = [] } = Object.groupBy(all, (path) => (path.startsWith('apps.') ? 'apps' : 'kept'));
-  if (apps.length > 0)
-    remark(`Keeping the apps that the file does not have:\n${apps.map((path) => `  ${path}`).join('\n')}`);
+export async function preview({ source, merge }: Proposal, body: DryRunResponse): Promise<string> {
+  const { warnings, diff } = body;
+  const kept = keptValues(body);
   if (kept.length > 0)
     remark(`Keeping the current values (add --exact to replace them):\n${kept.map((path) => `  ${path}`).join('\n')}`);
   source.warn(warnings, merge);

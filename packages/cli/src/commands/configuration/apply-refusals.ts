@@ -63,7 +63,7 @@ function textsOf({ reason, path, since }: Refusal): [message: string, hint: stri
     case 'changed':
       return [
         `${name} is based on revision ${since}, but the configuration has changed since then`,
-        `${committed}To keep those changes, add --merge. ${OVERWRITE} If the file should always win, delete the revision comment on its first line.`,
+        `${committed}To keep those changes, add --merge. ${OVERWRITE}`,
       ];
     case 'doubtful':
       return [

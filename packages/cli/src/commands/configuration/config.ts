@@ -2,7 +2,7 @@
  * The `get`, `delete`, `route` and `weight` commands. See `apply.ts` for whole documents and `history.ts` for earlier revisions.
  */
 import { type Command, InvalidArgumentError } from 'commander';
-import { EXIT, KIND_OF, LIST_NAMES } from '@flotilla/shared';
+import { type Config, EXIT, KIND_OF, LIST_NAMES } from '@flotilla/shared';
 import { omitDefaults } from '@flotilla/shared/yaml';
 import { listApps, loadOperateApp, showApp } from '../../apps/index.ts';
 import { CliError } from '../../cli-error.ts';
@@ -16,7 +16,7 @@ import {
   waitOption,
   wholeNumber,
 } from '../../command-base/index.ts';
-import { revisionLine } from '../../document/index.ts';
+import { readOwned, revisionLine } from '../../document/index.ts';
 import { type GuardOptions, guardQuery, showWritten, whenDeleted, withGuardOptions } from '../../guards/index.ts';
 import { examples } from '../../invocation.ts';
 import { remark, remarkWarnings, renderValue, show } from '../../output/index.ts';
@@ -110,6 +110,7 @@ function getCommand(): Command {
     )
     .option('--local', 'show the local state of the queried node, without asking the leader')
     .option('--revision <number>', 'show an earlier revision from `flotilla history` (config only)', wholeNumber)
+    .option('--with-apps', 'include the routes, pools and certificates of apps, as JSON always does (config only)')
     .option('--omit-defaults', 'leave out fields that have their default value (config only)')
     .action(async (kind: string, name: string | undefined, options: GetOptions, command: Command) => {
       const context = apiContext(command);
@@ -119,8 +120,8 @@ function getCommand(): Command {
       const path = resourcePath(kind, name);
       const query = options.local === true ? LOCAL_READ : {};
       const isFullConfig = path === '/v1/config';
-      if (options.omitDefaults === true && !isFullConfig)
-        throw new CliError(EXIT.usage, '--omit-defaults is for `get config` only');
+      if ((options.omitDefaults ?? options.withApps) === true && !isFullConfig)
+        throw new CliError(EXIT.usage, '--omit-defaults and --with-apps are for `get config` only');
       const render = async (value: unknown): Promise<string> =>
         renderValue(
           format === 'table' ? 'yaml' : format,
@@ -137,8 +138,15 @@ function getCommand(): Command {
         return show(await render(previous.config));
       }
       const response = await client.callResource('GET', path, { query });
-      if (isFullConfig && format !== 'json') await showOrigin(client, response.revision, query);
-      show(await render(response.body));
+      const isFile = isFullConfig && format !== 'json';
+      const apps = isFile && options.withApps !== true ? await readOwned(client, Number(response.revision), query) : [];
+      if (isFile) await showOrigin(client, response.revision, query);
+      if (apps.length === 0) show(await render(response.body));
+      else {
+        const { withoutOwned } = await import('@flotilla/shared/apps');
+        show(`# Apps are left out, and apply leaves them alone. To see them too, add --with-apps.`);
+        show(await render(withoutOwned(response.body as Config, apps)));
+      }
       if (!isFullConfig && response.revision !== null && process.stderr.isTTY)
         remark(`# revision ${response.revision}`);
     })
@@ -157,6 +165,7 @@ function getCommand(): Command {
 
 interface GetOptions {
   readonly omitDefaults?: boolean;
+  readonly withApps?: boolean;
   readonly local?: boolean;
   readonly revision?: number;
 }

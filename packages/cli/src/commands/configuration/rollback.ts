@@ -5,7 +5,14 @@ import { appOption, type DecisionOptions, loadOperateApp, takeOverOption } from 
 import { CliError } from '../../cli-error.ts';
 import { type ApiClient, ApiError, joinQueries } from '../../client/index.ts';
 import { apiCommand, apiContext, confirm, waitOption, wholeNumber } from '../../command-base/index.ts';
-import { type GuardOptions, guardQuery, remarkAffected, showWritten, withGuardOptions } from '../../guards/index.ts';
+import {
+  confirmedApps,
+  type GuardOptions,
+  guardQuery,
+  remarkAffected,
+  showWritten,
+  withGuardOptions,
+} from '../../guards/index.ts';
 import { examples } from '../../invocation.ts';
 import { remark, remarkWarnings, show, showDone } from '../../output/index.ts';
 
@@ -14,6 +21,7 @@ interface Options extends GuardOptions, DecisionOptions {
   readonly yes?: boolean;
   readonly dryRun?: boolean;
   readonly exact?: boolean;
+  readonly keepApps?: boolean;
 }
 
 interface Body {
@@ -35,6 +43,7 @@ export function rollbackCommand(): Command {
     .option('-y, --yes', 'do not ask for confirmation (implied without a terminal)')
     .option('--dry-run', 'show the changes without applying them')
     .option('--exact', 'also restore certificates, secrets and backend states (draining, maintenance)')
+    .addOption(new Option('--keep-apps', 'restore everything but the apps').conflicts('app'))
     .option('--merge', 'keep the edits that were made to the app without its file')
     .addOption(new Option('--overwrite', 'discard those edits').conflicts('merge'))
     .addOption(takeOverOption())
@@ -51,8 +60,11 @@ export function rollbackCommand(): Command {
       const { client, format } = context;
       // The cluster's default guard does not apply to a rollback.
       const guarding = { ...options, guard: options.guard ?? (false as const) };
-      const query = joinQueries({ wait: options.wait }, await guardQuery(client, guarding));
-      const { body, preview, left } = await plan(client, revision, options.exact === true);
+      const query = joinQueries(
+        { wait: options.wait },
+        await guardQuery(client, { ...guarding, changeApps: undefined }),
+      );
+      const { body, preview, left } = await plan(client, revision, options);
       const { renderDiff } = await import('../../output/diff.ts');
       const changes = renderDiff(preview.diff);
       // Without a terminal, print the diff to stderr. Existing scripts expect a single line on stdout.
@@ -60,6 +72,8 @@ export function rollbackCommand(): Command {
       if (changes !== '') print(changes);
       remarkWarnings(preview);
       remarkAffected(preview);
+      if (options.keepApps !== true && preview.affectedApps !== undefined)
+        remark('To restore everything but the apps, add --keep-apps.');
       if (left !== '') remark(`Not restored (to include this, add --exact):\n${left}`);
       if (options.dryRun === true)
         return showDone(format, changes === '' ? 'no changes' : 'nothing was changed', preview);
@@ -68,14 +82,18 @@ export function rollbackCommand(): Command {
         throw new CliError(EXIT.failure, 'nothing was changed');
       // If-Match ensures that exactly the confirmed changes are applied, or none.
       const ifMatch = shouldPrompt ? { ifMatch: String(preview.revision) } : {};
-      const { body: written } = await client.call('POST /v1/config/rollback', { query, body, ...ifMatch });
+      const changeApps = shouldPrompt ? confirmedApps(preview, options) : options.changeApps;
+      const request = { query: joinQueries(query, { changeApps }), body, ...ifMatch };
+      const { body: written } = await client.call('POST /v1/config/rollback', request);
       const result = { ...written, diff: preview.diff };
       await showWritten(context, `revision ${written.revision}: restored revision ${revision}`, result, guarding);
     })
     .addHelpText(
       'after',
-      `${examples('rollback 42', 'rollback 42 --yes --exact', 'rollback --app shop')}
+      `${examples('rollback 42', 'rollback 42 --keep-apps', 'rollback 42 --yes --exact', 'rollback --app shop')}
 Certificates, secrets and backend states (draining, maintenance) keep their current values unless you add --exact.
+The apps return to that revision too. If that would open or close one, or remove a login that somebody else has added since,
+the rollback needs a decision: --keep-apps, --change-apps or --exact.
 `,
     );
 }
@@ -87,18 +105,21 @@ interface Plan {
   readonly left: string;
 }
 
-async function plan(client: ApiClient, revision: number, isExact: boolean): Promise<Plan> {
-  const dryRun = (body: Body) => client.dryRun('POST /v1/config/rollback', { body });
-  const exact = await dryRun({ revision });
-  if (isExact) return { body: { revision }, preview: exact, left: '' };
-  const body = { revision, keep: ['certificates', 'states'] };
+async function plan(client: ApiClient, revision: number, options: Options): Promise<Plan> {
+  const query = joinQueries({ changeApps: options.changeApps });
+  const dryRun = (body: Body) => client.dryRun('POST /v1/config/rollback', { query, body });
+  const apps = options.keepApps === true ? ['apps'] : [];
+  const exactBody = { revision, ...(apps.length > 0 && { keep: apps }) };
+  const exact = await dryRun(exactBody);
+  if (options.exact === true) return { body: exactBody, preview: exact, left: '' };
+  const body = { revision, keep: ['certificates', 'states', ...apps] };
   let preview: DryRunResponse;
   try {
     preview = await dryRun(body);
   } catch (error) {
     if (!(error instanceof ApiError) || error.code !== 'BAD_REQUEST') throw error;
     remark('This node runs an older version, which also restores certificates and drained backends.');
-    return { body: { revision }, preview: exact, left: '' };
+    return { body: exactBody, preview: exact, left: '' };
   }
   const restored = new Set(preview.diff.changes.map(({ path }) => path));
   const changes = exact.diff.changes.filter(({ path }) => !restored.has(path));

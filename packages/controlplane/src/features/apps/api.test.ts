@@ -13,7 +13,7 @@ beforeAll(async () => {
   await Promise.all(cluster.nodes.map((each) => each.whenReady()));
 });
 afterAll(() => cluster.close());
-beforeEach(() => succeed('PUT /v1/config', {}));
+beforeEach(() => succeed('PUT /v1/config?changeApps=*', {}));
 
 function call(request: string, body?: unknown, { via = node!, headers = {} } = {}) {
   const [method = '', path = ''] = request.split(' ');
@@ -157,7 +157,7 @@ it('starts and ends maintenance, and checks its page', async () => {
   expect(await succeed('DELETE /v1/apps/shop/maintenance')).toMatchObject({ changed: false });
 });
 
-it('keeps apps in a whole document unless a program replaces it on purpose, and reports errors at their original positions', async () => {
+it('keeps apps in a whole document with keep=apps, and reports errors at their original positions', async () => {
   await succeed('PUT /v1/apps/shop', appOf('shop', withTls()));
   const documentWith = (route: object) => ({
     listeners: [{ name: 'web', port: httpPort, protocol: 'http', routes: [route] }],
@@ -175,19 +175,48 @@ it('keeps apps in a whole document unless a program replaces it on purpose, and 
   await succeed('PUT /v1/config?keep=apps', document);
   expect(await succeed('PUT /v1/config?keep=apps,states', document)).toMatchObject({ changed: false });
   expect((await succeed('GET /v1/apps')).items).toMatchObject([{ name: 'shop', isEdited: false }]);
-  // The command of older versions sends these.
-  await succeed('PUT /v1/config?keep=states', document);
-  await succeed('PUT /v1/config', JSON.stringify(document), { headers: { 'content-type': 'application/yaml' } });
-  const { revision } = await succeed('GET /v1/apps');
-  await succeed('PUT /v1/config', document, { headers: { 'if-match': `"${revision}"`, accept: 'application/json' } });
-  expect((await succeed('PUT /v1/config', document)).affectedApps).toMatchObject([{ name: 'shop' }]);
-  expect((await succeed('GET /v1/apps')).items).toEqual([]);
+});
+
+it.each([
+  ['', {}],
+  ['?keep=certificates,states', { 'user-agent': 'script' }],
+])('removes an app through PUT /v1/config%s only if the request shows that it is meant', async (query, agent) => {
+  await succeed('POST /v1/apps', { apps: ['shop', 'blog', 'trial'].map((name) => appOf(name)) });
+  const put = async (dropped: RegExp, { hasMatch = true, type = 'json', more = '' } = {}) => {
+    const [config, { revision }] = [await succeed('GET /v1/config'), await succeed('GET /v1/apps')];
+    const body = JSON.stringify(config, (key, value) =>
+      ['routes', 'pools'].includes(key) ? value.filter(({ name }: { name: string }) => !dropped.test(name)) : value,
+    );
+    const headers = {
+      ...agent,
+      'content-type': `application/${type}`,
+      ...(hasMatch && { 'if-match': `"${revision}"` }),
+    };
+    const { status } = await call(`PUT /v1/config${query || '?'}${more}`, body, { headers });
+    return [status, (await succeed('GET /v1/apps')).items.length];
+  };
+  expect(await put(/trial/, { hasMatch: false })).toEqual([409, 3]);
+  expect(await put(/trial/, { type: 'yaml' })).toEqual([409, 3]);
+  expect(await put(/trial/, { more: '&base=1' })).toEqual([409, 3]);
+  expect(await put(/./)).toEqual([409, 3]);
+  expect(await put(/trial/)).toEqual([200, 2]);
+  expect(await put(/./, { more: '&changeApps=shop' })).toEqual([409, 2]);
+  expect(await put(/./, { more: '&changeApps=shop,blog', hasMatch: false })).toEqual([200, 0]);
+});
+
+it('lets If-Match with keep=apps ignore the changes of apps, unless the document has them', async () => {
+  const { revision } = await succeed('PUT /v1/apps/shop', appOf('shop'));
+  const whole = await succeed('GET /v1/config');
+  const put = async (document: object) =>
+    (await call('PUT /v1/config?keep=apps', document, { headers: { 'if-match': `"${revision}"` } })).status;
+  await succeed('PUT /v1/apps/shop', appOf('shop', { backends: ['127.0.0.1:10'] }));
+  expect([await put(whole), await put({ pools: [{ name: 'a' }] }), await put({})]).toEqual([412, 200, 412]);
 });
 
 it('lets no write through one node change an app that is created through another at the same time', async () => {
   const listener = { name: 'http', port: httpPort, protocol: 'http', routes: [] };
   for (const key of ['a', 'b', 'c', 'd', 'e', 'f']) {
-    await succeed('PUT /v1/config', { listeners: [listener] });
+    await succeed('PUT /v1/config?changeApps=*', { listeners: [listener] });
     const write = () =>
       call('PUT /v1/listeners/http', { ...listener, maxConnections: 9 }, { headers: { 'idempotency-key': key } });
     const [, { status }] = await Promise.all([succeed('PUT /v1/apps/shop', appOf('shop'), { via: other! }), write()]);

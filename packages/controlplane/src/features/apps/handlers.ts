@@ -5,8 +5,15 @@ import type { App } from '@flotilla/shared/apps';
 import { validateConfig } from '@flotilla/shared/schema';
 import { mayConfigure } from '../../api/exchange.ts';
 import { type Sealing, sealDraft } from '../../secrets/seal-draft.ts';
-import { canonicalConfig, findContentErrors, keepCurrentValues, secretReader } from '../configuration/index.ts';
+import {
+  canonicalConfig,
+  findContentErrors,
+  keepCurrentValues,
+  refuseDoubts,
+  secretReader,
+} from '../configuration/index.ts';
 import type { NodePorts } from './client-ports.ts';
+import { isUnchangedFor, outdatedCopies } from './cluster-file.ts';
 import { joinPath } from './file-paths.ts';
 import { maintenanceFilter, type MaintenancePage } from './maintenance.ts';
 import { invalidApps, parseApp, within } from './parse.ts';
@@ -89,11 +96,13 @@ export async function postApps(exchange: AppExchange): Promise<AppResult> {
   const given = config && inConfigPaths(() => canonicalConfig(config) as object);
   return submitApps(exchange, {
     usesDefaultGuard: true,
+    isUnchanged: (state, revision) => given !== undefined && isUnchangedFor(state, given, revision),
     propose(state) {
       if (given === undefined) return proposeApps(state, wishes, optionsOf(exchange));
       const current = keepCurrentValues(state, given, { keep, base, keyring: context.sealing.keyring });
       const document = inConfigPaths(() => sealed(context.sealing, current.document));
       const proposal = proposeWithConfig(state, wishes, document, optionsOf(exchange));
+      refuseDoubts(request, 'outdated', outdatedCopies(state, given));
       return { ...proposal, kept: [...current.kept, ...proposal.kept] };
     },
   });

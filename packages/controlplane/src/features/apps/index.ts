@@ -14,7 +14,10 @@ const RETIRE_EVERY_MS = 5_000;
 
 export const apps: Feature = (services) => ({
   routes: (app) => appRoutes(app, configContext(services), services.settings),
-  loadAppKeeper: async () => (await import('./keep-apps.ts')).keepApps,
+  loadAppKeeper: async () => {
+    const { state } = services.api.host();
+    return state.apps.size + state.scopedItems.size === 0 ? undefined : import('./cluster-file.ts');
+  },
   loadAppGate: async () => (services.api.host().state.appClaims.size === 0 ? undefined : import('./gate.ts')),
   attach({ host }) {
     let nextMs = 0;

@@ -1,6 +1,22 @@
 /** Puts the hosts of apps that a whole-cluster document does not mention back into it, with everything that they need. */
-import { type Config, type ErrorDetail, isSame, KIND_OF, type StoredListener } from '@flotilla/shared';
-import { freeName, type Listener, replaceRoutes, type Route, servesHttp, siteOf } from '@flotilla/shared/apps';
+import {
+  type Config,
+  type ErrorDetail,
+  interleave,
+  isSame,
+  KIND_OF,
+  type ListName,
+  type StoredListener,
+} from '@flotilla/shared';
+import {
+  freeName,
+  isBareListener,
+  type Listener,
+  replaceRoutes,
+  type Route,
+  servesHttp,
+  siteOf,
+} from '@flotilla/shared/apps';
 import { ListenerSchema, NEWEST_LEVEL, RouteSchema, validateConfig } from '@flotilla/shared/schema';
 import { omitDefaults } from '@flotilla/shared/yaml';
 import type { ReadonlyState } from '../../state-machine/index.ts';
@@ -30,14 +46,25 @@ interface Upcoming {
 
 const NOTHING: Upcoming = { hosts: [], references: [] };
 
+/** Returns the document with its defaults, or null if it is malformed. What it refers to need not exist. */
+export function shapeOf(document: unknown): Config | null {
+  const shaped = validateConfig(document, ALL_KEPT, NEWEST_LEVEL, { checksRelations: false });
+  return shaped.ok ? shaped.config : null;
+}
+
 export function keepApps(state: ReadonlyState, document: unknown, upcoming = NOTHING): KeptApps {
   const ifApps = appsDigest(state);
-  const unchanged = { document, kept: [], ifApps, locate: (detail: ErrorDetail) => detail };
-  if (state.appClaims.size + state.scopedItems.size + upcoming.hosts.length === 0) return unchanged;
+  const unchanged = {
+    document,
+    kept: [],
+    lacking: [],
+    hasSome: false,
+    ifApps,
+    locate: (detail: ErrorDetail) => detail,
+  };
+  const config = shapeOf(document);
   // The write reports the errors of a malformed document.
-  const shaped = validateConfig(document, ALL_KEPT, NEWEST_LEVEL, { checksRelations: false });
-  if (!shaped.ok) return unchanged;
-  const { config } = shaped;
+  if (config === null) return unchanged;
   const mentioned = new Set(config.listeners.filter(servesHttp).flatMap(({ routes }) => routes.map(siteOf)));
   const omitted = ({ owns }: AppRow): string[] => namesIn(owns, 'host').filter((host) => !mentioned.has(host));
   const rows = liveApps(state).filter((row) => omitted(row).length > 0);
@@ -47,7 +74,6 @@ export function keepApps(state: ReadonlyState, document: unknown, upcoming = NOT
     const [kind, name = ''] = key.split('/');
     return { list: kind === 'secret' ? 'secrets' : 'certificates', name } as const;
   });
-  if (hosts.size + ofTeams.length === 0) return unchanged;
   const given = document as Given;
   const origins = [...readRoutes(state, hosts).values()].flat();
   const placed = placeOrigins(
@@ -66,18 +92,46 @@ export function keepApps(state: ReadonlyState, document: unknown, upcoming = NOT
     ...upcoming.references,
   ];
   const added = missingItems(state, config, needed);
-  const lists = Object.entries(added).map(([list, items]) => [
+  // The stored order is kept, so that an unchanged document changes nothing.
+  const inOrder = (list: ListName, items: readonly unknown[]): unknown[] => {
+    const byName = new Map(items.map((item) => [(item as { name: string }).name, item]));
+    if (byName.size < items.length) return [...items];
+    const stored = new Set((state.order.get(list) ?? []).filter((name) => byName.has(name)));
+    const names = interleave(new Set(config[list].map(({ name }) => name)), stored);
+    return [...new Set([...names, ...byName.keys()])].flatMap((name) => byName.get(name) ?? []);
+  };
+  const lists = (['pools', 'certificates', 'secrets'] as const).map((list) => [
     list,
-    [...(given[list as Reference['list']] ?? []), ...items.values()],
+    inOrder(list, [...(given[list] ?? []), ...added[list].values()]),
   ]);
   const shared = Object.entries(added).flatMap(([list, items]) =>
     [...items.keys()]
-      .filter((name) => !state.appClaims.has(`${list.slice(0, -1)}/${name}`))
+      .filter(
+        (name) => ![state.appClaims, state.scopedItems].some((table) => table.has(`${list.slice(0, -1)}/${name}`)),
+      )
       .map((name) => `${list}.${name}`),
   );
-  const result = { ...given, listeners: placed.listeners, ...Object.fromEntries(lists) };
-  const kept = [...rows.map(({ name }) => `apps.${name}`), ...placed.kept, ...shared];
-  return { document: result, kept, ifApps, locate: originalPaths(state, given, result, hosts) };
+  // An HTTPS listener that only apps have used closes with the last of them, although a saved file still has it.
+  const isClosed = ({ tls }: Partial<Listener>, at: number): boolean =>
+    upcoming === NOTHING &&
+    Boolean(tls) &&
+    !tls?.certificates?.length &&
+    config.listeners.slice(at, at + 1).some(isBareListener);
+  const listeners = inOrder(
+    'listeners',
+    placed.listeners.filter((listener, at) => !isClosed(listener, at)),
+  );
+  const result = { ...given, listeners, ...Object.fromEntries(lists) };
+  const names = rows.map(({ name }) => name);
+  const uploaders = Object.entries(added).flatMap(([list, items]) =>
+    [...items.keys()].flatMap((name) => state.scopedItems.get(`${list.slice(0, -1)}/${name}`)?.[0] ?? []),
+  );
+  const lacking = names.length > 0 ? names : [...new Set(uploaders)];
+  return {
+    ...{ document: result, lacking, ifApps, locate: originalPaths(state, given, result, hosts) },
+    kept: [...names.map((name) => `apps.${name}`), ...placed.kept, ...shared],
+    hasSome: [...mentioned].some((host) => state.appClaims.has(keyOf('host', host))),
+  };
 }
 
 /**
@@ -227,10 +281,12 @@ function missingItems(state: ReadonlyState, config: Config, needed: readonly Pic
 export function originalPaths(state: ReadonlyState, given: Given, result: Given, hosts: ReadonlySet<string>) {
   return ({ path, message }: ErrorDetail): ErrorDetail => {
     const [, list = '', at, routeAt, rest = ''] = /^(\w+)\[(\d+)\](?:\.routes\[(\d+)\])?(.*)$/.exec(path) ?? [];
-    const itemIn = (document: Given) =>
-      (document as Record<string, readonly Partial<Listener>[] | undefined>)[list]?.[Number(at)];
-    const item = itemIn(result);
+    const itemsIn = (document: Given) => (document as Record<string, readonly Partial<Listener>[]>)[list] ?? [];
+    const item = itemsIn(result)[Number(at)];
     if (item === undefined) return { path, message };
+    const isAt = (other: Partial<Listener> | undefined): boolean => other?.name === item.name;
+    const givenAt = isAt(itemsIn(given)[Number(at)]) ? Number(at) : itemsIn(given).findIndex(isAt);
+    const owner = givenAt === -1 ? `${list}.${item.name}` : `${list}[${givenAt}]`;
     const isInserted = (route: Route): boolean => servesHttp(item as Listener) && hosts.has(siteOf(route));
     const appOf = (route: Route): string => state.appClaims.get(keyOf('host', siteOf(route))) ?? siteOf(route);
     const routeText = (index: number, prefix = ''): string => {
@@ -240,7 +296,6 @@ export function originalPaths(state: ReadonlyState, given: Given, result: Given,
       return `${prefix}routes[${routes.slice(0, index).filter((route) => !isInserted(route)).length}]`;
     };
     const text = message.replaceAll(/(?<![.\w])routes\[(\d+)\]/g, (_, index: string) => routeText(Number(index)));
-    if (routeAt !== undefined) return { path: routeText(Number(routeAt), `${list}[${at}].`) + rest, message: text };
-    return { path: itemIn(given) === undefined ? `${list}.${item.name}${rest}` : path, message: text };
+    return { path: (routeAt === undefined ? owner : routeText(Number(routeAt), `${owner}.`)) + rest, message: text };
   };
 }

@@ -52,6 +52,8 @@ export interface Operation {
   readonly propose: (state: ReadonlyState) => Proposal | DocumentProposal;
   /** False if the operator has already judged the change, so that the default guard must not undo it. */
   readonly usesDefaultGuard: boolean;
+  /** Whether only apps have changed since the revision in `If-Match`. It is asked if `ifVersion` covers the given ones. */
+  readonly isUnchanged?: (state: ReadonlyState, revision: number) => boolean;
 }
 
 export type AppResult = AppWriteResponse | AppDryRunResponse;
@@ -59,7 +61,8 @@ export type AppResult = AppWriteResponse | AppDryRunResponse;
 /** Concurrent writes to one app conflict, and all but one must retry. This limit therefore allows 16 concurrent writers. */
 const ATTEMPTS_MAX_COUNT = 16;
 
-export async function submitApps(exchange: Exchange, { propose, usesDefaultGuard }: Operation): Promise<AppResult> {
+export async function submitApps(exchange: Exchange, operation: Operation): Promise<AppResult> {
+  const { propose, usesDefaultGuard, isUnchanged } = operation;
   const { context, request, reply } = exchange;
   const host = context.host();
   const query = request.query as AppParameters;
@@ -91,7 +94,9 @@ export async function submitApps(exchange: Exchange, { propose, usesDefaultGuard
       if (isOvertaken(error)) continue;
       throw error;
     }
-    if (origin.ifMatch !== undefined && origin.ifMatch !== revision) throw revisionMismatch(revision);
+    const { ifMatch = revision } = origin;
+    if (ifMatch !== revision && !(query.ifVersion !== undefined && key === undefined && isUnchanged?.(state, ifMatch)))
+      throw revisionMismatch(revision);
     const scope = request.caller?.scope;
     const proposal = scope === undefined ? propose(state) : keepingListeners(state, propose(state));
     const { records, delta, summary, apps, kept, restores, returnsTo } = proposal;
@@ -143,6 +148,7 @@ export async function submitApps(exchange: Exchange, { propose, usesDefaultGuard
       basis,
       summary,
       ...(document !== undefined && { document }),
+      ...(origin.ifMatch !== undefined && { ifMatch: revision }),
       ...(guard && examined.changed && { guard }),
     };
     try {
@@ -150,7 +156,8 @@ export async function submitApps(exchange: Exchange, { propose, usesDefaultGuard
       await recordReverted(host, proposal, origin);
       return { ...result, ...outcome, ...(warnings.length > 0 && { warnings }) };
     } catch (error) {
-      if (!isOvertaken(error) || host.revision === revision) throw error;
+      const isLate = key === undefined && error instanceof FlotillaError && error.code === 'REVISION_MISMATCH';
+      if (!(isOvertaken(error) || isLate) || host.revision === revision) throw error;
     }
   }
   throw new FlotillaError('TOO_MANY', 'the app is being changed by other requests; nothing was changed');

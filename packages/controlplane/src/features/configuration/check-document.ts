@@ -11,7 +11,7 @@ import {
   type SecretConfig,
 } from '@flotilla/shared';
 import { checkCertificates, documentWarnings } from '@flotilla/shared/runtime';
-import { findDnsErrors, findMistakes, validateConfig } from '@flotilla/shared/schema';
+import { findDnsErrors, findMistakes, NEWEST_LEVEL, validateConfig } from '@flotilla/shared/schema';
 import { parseYaml } from '@flotilla/shared/yaml';
 import { ALL_KEPT, canonicalConfig, KEPT_PLACEHOLDER } from './canonical.ts';
 import { isSealed } from '../../secrets/keyring.ts';
@@ -28,14 +28,22 @@ export interface DocumentCheck {
 /** A placeholder for member ids in generated DNS names. */
 const TYPICAL_NODE_ID = 'n1';
 
-/** Validates YAML or JSON text, or a parsed document. Throws INVALID_CONFIG with the errors found. */
-export function checkDocument(source: string | object): DocumentCheck {
+/**
+ * Validates YAML or JSON text, or a parsed document. Throws INVALID_CONFIG with the errors found. With `mayHaveApps`,
+ * an HTTPS listener needs no certificate of its own.
+ */
+export function checkDocument(source: string | object, mayHaveApps = false): DocumentCheck {
   const document = canonicalConfig(typeof source === 'string' ? parse(source) : source);
-  const validated = validateConfig(document, ALL_KEPT);
+  const strict = validateConfig(document, ALL_KEPT);
+  const isOfApps = ({ message }: ErrorDetail): boolean => mayHaveApps && message === 'needs at least one certificate';
+  const { ofApps = [], others = [] } = Object.groupBy(strict.ok ? [] : strict.errors, (error) =>
+    isOfApps(error) ? 'ofApps' : 'others',
+  );
+  const validated = strict.ok ? strict : validateConfig(document, ALL_KEPT, NEWEST_LEVEL, { checksRelations: false });
   const errors = findContentErrors({ kind: 'document', value: document });
   // Validation would quote the value, which may be a password or a private key.
   const reported = new Set(errors.map(({ path }) => path));
-  refuse([...(validated.ok ? [] : validated.errors.filter(({ path }) => !reported.has(path))), ...errors]);
+  refuse([...others.filter(({ path }) => !reported.has(path)), ...errors]);
   // Unreachable, because `refuse` has thrown. The check only narrows the type.
   if (!validated.ok) return { warnings: [], notChecked: [] };
   refuse(findDnsErrors(validated.config, [TYPICAL_NODE_ID]));
@@ -56,6 +64,7 @@ export function checkDocument(source: string | object): DocumentCheck {
     ],
     notChecked: [
       ...(listeners.length === 0 ? [] : [ports]),
+      ...ofApps.map(({ path }) => ({ path, message: 'whether an app has a certificate for this listener' })),
       ...certificates.flatMap((certificate, at) => skippedKeyCheck(certificate, `certificates[${at}].keyPem`)),
       ...secrets.flatMap(skippedSecretCheck),
       ...newerFields(document),

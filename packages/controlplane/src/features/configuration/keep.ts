@@ -1,5 +1,5 @@
 /** The parameter `keep`, with which a whole document leaves operational values and apps as they are. */
-import { type ErrorDetail, FlotillaError } from '@flotilla/shared';
+import { type AffectedApp, type Config, type ErrorDetail, FlotillaError } from '@flotilla/shared';
 import Type from 'typebox';
 import type { Keyring } from '../../secrets/keyring.ts';
 import type { ReadonlyState } from '../../state-machine/index.ts';
@@ -11,17 +11,28 @@ export interface KeptApps {
   /** The document with the resources of the apps that it does not mention. */
   readonly document: unknown;
   readonly kept: readonly string[];
+  /** The apps for whose hosts the document has no routes, or else the teams whose secret or certificate it lacks. */
+  readonly lacking: readonly string[];
+  /** Whether it has routes for the host of any app. */
+  readonly hasSome: boolean;
   /** See `ConfigReplace.ifApps`. */
   readonly ifApps: string;
   /** Translates a path in `document` to one in the original. */
   readonly locate: (detail: ErrorDetail) => ErrorDetail;
 }
 
-export type KeepApps = (state: ReadonlyState, document: unknown) => KeptApps;
+/** See `apps/cluster-file.ts`. */
+export interface AppKeeper {
+  keepApps(state: ReadonlyState, document: unknown): KeptApps;
+  ownedSince(state: ReadonlyState, revision: number): { name: string; keys: string[] }[];
+  isUnchangedFor(state: ReadonlyState, document: unknown, revision: number): boolean;
+  outdatedCopies(state: ReadonlyState, document: unknown): AffectedApp[];
+  undoneByRollback(state: ReadonlyState, config: Config, revision: number, author: string): AffectedApp[];
+}
 
 declare module '../../node/feature-hooks.ts' {
   interface FeatureHooks {
-    readonly loadAppKeeper?: () => Promise<KeepApps>;
+    readonly loadAppKeeper?: () => Promise<AppKeeper | undefined>;
   }
 }
 
@@ -29,7 +40,7 @@ export const KEEP_PARAMETERS = {
   keep: Type.Optional(
     Type.String({
       description:
-        'A comma-separated list of current values to keep unless the document explicitly changes them: renewed `certificates` (including rotated secrets), and `states` of backends. With any value, including `apps` alone, the hosts of apps stay if it has no route for them. A dry run lists all of them in `kept`.',
+        'A comma-separated list of current values to keep unless the document explicitly changes them: renewed `certificates` (including rotated secrets), and `states` of backends. With `apps`, the hosts of apps stay if it has no route for them, and `If-Match` ignores their changes. A dry run lists all of them in `kept`.',
     }),
   ),
   base: Type.Optional(

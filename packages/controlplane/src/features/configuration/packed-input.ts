@@ -2,7 +2,7 @@
 import { brotliCompressSync, brotliDecompressSync, constants } from 'node:zlib';
 import type { Config } from '@flotilla/shared';
 import { certificateDigest } from '@flotilla/shared/runtime';
-import { validateConfig } from '@flotilla/shared/schema';
+import { NEWEST_LEVEL, validateConfig } from '@flotilla/shared/schema';
 import { isSealed, type Keyring } from '../../secrets/keyring.ts';
 import { ALL_KEPT, KEPT_PLACEHOLDER } from './canonical.ts';
 import { redactConfig } from './state/reads.ts';
@@ -15,7 +15,8 @@ const FAST = { params: { [constants.BROTLI_PARAM_QUALITY]: 3 } };
 
 /** Drops private keys and encrypts secrets. Returns null if the document is invalid or too large to store. */
 export function packInput(document: unknown, keyring: Keyring): Pick<Input, 'packed' | 'secrets'> | null {
-  const validated = validateConfig(document, ALL_KEPT);
+  // A cluster file may refer to what only the apps have, such as the certificates of a listener.
+  const validated = validateConfig(document, ALL_KEPT, NEWEST_LEVEL, { checksRelations: false });
   if (!validated.ok) return null;
   const redacted = redactConfig(validated.config);
   const certificates = redacted.certificates.map((item) => ({ ...item, certPem: certificateDigest(item.certPem) }));

@@ -41,11 +41,16 @@ declare module '../../node/feature-hooks.ts' {
 /** The response of an endpoint that changes the configuration. */
 export type WriteResult = Serialized<WriteResponse> | DryRunResponse;
 
+interface Purpose extends Pick<Intention, 'isReplacement'> {
+  /** Set for a rollback that is sent as a document. */
+  readonly isRollback?: boolean;
+}
+
 export async function submit(
   context: ConfigContext,
   request: FastifyRequest,
   reply: FastifyReply,
-  { isReplacement = false, ...fields }: Draft & Pick<Intention, 'isReplacement'>,
+  { isReplacement = false, isRollback = false, ...fields }: Draft & Purpose,
 ): Promise<WriteResult> {
   const given = fields as Draft;
   const host = context.host();
@@ -54,7 +59,7 @@ export async function submit(
   const guard = guardOf(
     host.state,
     request.query as GuardParameters,
-    !['config.rollback', 'backend.set'].includes(given.type),
+    !isRollback && !['config.rollback', 'backend.set'].includes(given.type),
   );
   if (guard !== null) await needGuardLevel(host);
   if (dryRun === true) {

@@ -42,7 +42,8 @@ async function rollBack(revision: number): Promise<void> {
     danger: changed,
   });
   if (form === null || !changed) return;
-  const run = () => request('POST /v1/config/rollback', { body, revision: current });
+  const query = preview.affectedApps === undefined ? {} : { changeApps: '*' };
+  const run = () => request('POST /v1/config/rollback', { body, query, revision: current });
   await changeConfig(run, `Rolled back to revision ${revision}.`, current);
 }
 

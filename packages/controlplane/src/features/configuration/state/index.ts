@@ -43,7 +43,7 @@ export { planConfigCommand, revisionMismatchOf } from './config-commands.ts';
 export { commitPlan, isEmptyPlan, planDocument, undoOf } from './config-plan.ts';
 export { type Delta, type DeltaRows, DeltaSchema, EMPTY_DELTA, planDelta, planDeltaRows } from './delta.ts';
 export { backendIds, discoveredId, isDiscovered, markPool, readDiscover } from './found-backends.ts';
-export { readDocument, readPlannedParts } from './history.ts';
+export { readConfigAt, readDocument, readPlannedParts } from './history.ts';
 export type * from './hooks.ts';
 export { undoInputs } from './inputs.ts';
 export { certificateNames, EMPTY_DOCUMENT, withoutReferences } from './item-relations.ts';

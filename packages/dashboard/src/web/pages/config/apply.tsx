@@ -33,7 +33,9 @@ export async function applyDraft(draft: Draft, { hasGuards, defaultWatchMs }: Ru
   const form = await confirm({ title: 'Apply the configuration?', body, action: 'Apply' });
   if (form === null) return;
   const guard = guardQuery(form);
-  const run = () => draft.apply(() => request('PUT /v1/config', { yaml, revision, query: hasGuards ? guard : {} }));
+  // The editor has all apps, and the user has confirmed the changes.
+  const query = { changeApps: '*', ...(hasGuards && guard) };
+  const run = () => draft.apply(() => request('PUT /v1/config', { yaml, revision, query }));
   // A guarded change is undone from its banner, which also ends the guard.
   if (guard.guardMs > 0 || guard.confirmWithinMs !== undefined) await perform({ run, done: 'The guard has started.' });
   else await changeConfig(run, 'The configuration was applied.', revision);

@@ -38,7 +38,7 @@ function rejection(text: string, error: unknown): Outcome {
 
 async function dryRun(text: string): Promise<Outcome> {
   try {
-    const result = await request('PUT /v1/config', { yaml: text, query: { dryRun: true } });
+    const result = await request('PUT /v1/config', { yaml: text, query: { dryRun: true, changeApps: '*' } });
     if (!('diff' in result)) throw new Error('the response is not the result of a dry run');
     return [{ kind: 'valid', result }, located(text, result.warnings, 'warning')];
   } catch (error) {

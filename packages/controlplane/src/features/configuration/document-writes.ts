@@ -1,0 +1,256 @@
+/**
+ * Writes a whole document, and decides what becomes of the apps that it lacks. The first row that applies decides.
+ *
+ * | the request                                                        | the apps that it lacks |
+ * |--------------------------------------------------------------------|------------------------|
+ * | has `keep=apps`, or is a file that `apply` stores                  | stay                   |
+ * | names them in `changeApps`                                         | are removed            |
+ * | is an edit: JSON with `If-Match`, which still has some other app   | are removed            |
+ * | any other                                                          | refusal                |
+ *
+ * `If-Match` alone does not show that the client knows of the apps, because `apply` sends it with every file, as YAML.
+ */
+import { type AffectedApp, FlotillaError, LEVEL_OF } from '@flotilla/shared';
+import { withoutOwned } from '@flotilla/shared/apps';
+import { compact, ConfigSchema, ERRORS_MAX_COUNT } from '@flotilla/shared/schema';
+import type { FastifyReply, FastifyRequest } from 'fastify';
+import { conditions, createsOnly, type WriteParameters } from '../../api/exchange.ts';
+import { hasLargeBody } from '../../api/long-work.ts';
+import type { Draft } from '../../host/cluster-host.ts';
+import { clusterLevel } from '../../state-machine/index.ts';
+import { canonicalConfig } from './canonical.ts';
+import { withLocatedDetails } from './examine.ts';
+import { storedInput } from './input-routes.ts';
+import { disputedValues, intentOf, intentSince, withoutDoubt } from './intent.ts';
+import { type AppKeeper, keptValuesIn } from './keep.ts';
+import { packInput } from './packed-input.ts';
+import type { Kept } from './state/commands.ts';
+import { APP_CHANGED } from './state/config-commands.ts';
+import { keepCurrent } from './state/keep-current.ts';
+import { readRollback } from './state/rollback.ts';
+import type { Input } from './state/tables.ts';
+import { type ConfigContext, submit, type WriteResult } from './submit.ts';
+
+/** Each attempt after the first means that a team has changed an app within the time of one commit. */
+const ATTEMPTS_MAX_COUNT = 64;
+
+export interface DocumentContext extends ConfigContext {
+  /** Returns undefined if the cluster has never had apps. */
+  readonly loadAppKeeper: () => Promise<AppKeeper | undefined>;
+}
+
+interface Exchange {
+  readonly context: DocumentContext;
+  readonly request: FastifyRequest;
+  readonly reply: FastifyReply;
+}
+
+export interface Replacement {
+  readonly document: unknown;
+  readonly merged?: unknown;
+  readonly file?: Input['file'];
+}
+
+export interface Rollback {
+  readonly revision: number;
+  readonly keep?: readonly (Kept | 'apps')[];
+}
+
+interface ReplaceParameters extends WriteParameters {
+  readonly keep?: string;
+  readonly keepDoubtful?: boolean;
+  readonly base?: number;
+  readonly input?: number;
+}
+
+const NOT_STORED = {
+  path: 'file',
+  message:
+    'the file is too large to store, or invalid without the merge, so the next merge cannot revert its edits. Save it again before you edit it',
+};
+
+/** What a write may not mean to do to apps. It needs `changeApps`, and the texts of its refusal are here. */
+const DOUBTS = {
+  lacking: [
+    'the document lacks',
+    'To leave the apps as they are, add ?keep=apps, or omit --exact with the command of 0.7.0. To remove them,',
+  ],
+  outdated: [
+    'the document has an outdated copy of',
+    'Take their routes, pools and certificates out of it, or save it again with the current flotilla get config. If it is meant as it is,',
+  ],
+  rollback: [
+    'this rollback would also undo later changes of',
+    'To restore everything but the apps, add "apps" to keep. To undo those changes too,',
+  ],
+} as const;
+
+function undecided(request: FastifyRequest, doubts: readonly AffectedApp[]): AffectedApp[] {
+  const decided = new Set((request.query as { changeApps?: string }).changeApps?.split(','));
+  return decided.has('*') ? [] : doubts.filter(({ name }) => !decided.has(name));
+}
+
+/** Throws unless `changeApps` has decided. A dry run gets the doubts back instead. */
+export function refuseDoubts(request: FastifyRequest, kind: keyof typeof DOUBTS, all: readonly AffectedApp[]) {
+  const doubts = undecided(request, all);
+  if (doubts.length === 0 || (request.query as WriteParameters).dryRun === true) return doubts;
+  const names = [...new Set(doubts.map(({ name }) => name))];
+  const listed = [...new Set(all.map(({ name }) => name))];
+  // A secret of a team may belong to a pattern of apps, which `changeApps` cannot name.
+  const isListable = listed.length <= ERRORS_MAX_COUNT && !listed.some((name) => name.includes('*'));
+  const [message, remedy] = DOUBTS[kind];
+  const apps = names.length === 1 ? `app ${names[0]}` : `${names.length} apps`;
+  throw new FlotillaError('CONFLICT', `${message} ${apps}; nothing was changed`, {
+    details: doubts
+      .slice(0, ERRORS_MAX_COUNT)
+      .map(({ name, effects }) => ({ path: `app ${name}`, message: `${effects}` })),
+    hint: `${remedy} add ?changeApps=${isListable ? listed : '*'}`,
+  });
+}
+
+function withDoubts(result: WriteResult, doubts: readonly AffectedApp[]): WriteResult {
+  if (typeof result === 'string' || doubts.length === 0) return result;
+  const all = Map.groupBy([...doubts, ...(result.affectedApps ?? [])], ({ name }) => name);
+  const affectedApps = Array.from(all, ([name, parts]) => ({
+    name,
+    effects: parts.flatMap(({ effects }) => effects),
+    needsDecision: parts.some(({ needsDecision }) => needsDecision),
+  }));
+  return { ...result, affectedApps };
+}
+
+const conditionsOf = ({ context, request }: Exchange) =>
+  conditions(request, context.host(), () => context.host().revision > 0);
+
+function write(exchange: Exchange, draft: object): Promise<WriteResult> {
+  const { context, request, reply } = exchange;
+  // The revision is 0 until there is a configuration, so `ifMatch: 0` means "create only".
+  const fields = { ...conditionsOf(exchange), ...draft, ...(createsOnly(request) && { ifMatch: 0 }) };
+  return submit(context, request, reply, fields as Draft);
+}
+
+/** A write that has copied the apps into its document fails if one changes before it commits, and is then made again. */
+async function untilCurrent(exchange: Exchange, attempt: () => Promise<WriteResult>): Promise<WriteResult> {
+  const host = exchange.context.host();
+  for (let count = 1; ; count++) {
+    await host.read('linearizable');
+    const { revision } = host;
+    try {
+      return await attempt();
+    } catch (error) {
+      const isOvertaken =
+        error instanceof FlotillaError && (error.code === 'REVISION_MISMATCH' || error.message === APP_CHANGED);
+      // The log has stored the refusal under the key of the request.
+      const isFinal = conditionsOf(exchange).key !== undefined || count === ATTEMPTS_MAX_COUNT;
+      if (!isOvertaken || isFinal || host.revision === revision) throw error;
+    }
+  }
+}
+
+export async function replace(exchange: Exchange, body: Replacement): Promise<WriteResult> {
+  const { context, request } = exchange;
+  if (body.document === undefined || body.document === null)
+    throw new FlotillaError('BAD_REQUEST', 'the body must be a configuration');
+  const own = canonicalConfig(body.document);
+  const given = body.merged ? canonicalConfig(body.merged) : own;
+  const attempt = async () =>
+    replaceOnce(exchange, { ...body, document: own, merged: given }, await context.loadAppKeeper());
+  // These compare the document with the stored configuration, which must therefore be current.
+  const compares = (request.query as ReplaceParameters).keep !== undefined || hasLargeBody(request);
+  return compares || (await context.loadAppKeeper()) ? untilCurrent(exchange, attempt) : attempt();
+}
+
+async function replaceOnce(exchange: Exchange, body: Replacement, keeper: AppKeeper | undefined): Promise<WriteResult> {
+  const { context, request } = exchange;
+  const { document: own, merged: given, file } = body;
+  const { keep, input: parent } = request.query as ReplaceParameters;
+  const current = withCurrentValues(exchange, given);
+  const { apps, doubts, ...fields } = keeper ? treatApps(exchange, keeper, current.document) : { doubts: [] };
+  const kept = [...current.kept, ...(apps?.kept ?? [])];
+  const isEqual = given === own && kept.every((path) => path.startsWith('apps.'));
+  const content = file && packInput(own, context.sealing.keyring);
+  const input = file && content && { file, ...(parent !== undefined && { parent }), isEqual, ...content };
+  const writing = write(exchange, {
+    type: 'config.replace',
+    document: (apps ?? current).document,
+    ...(input && { input }),
+    ...(apps && { ifApps: apps.ifApps }),
+    ...fields,
+  });
+  const written = withDoubts(await (apps ? withLocatedDetails(apps.locate, writing) : writing), doubts);
+  if (typeof written !== 'string') return keep === undefined ? written : { ...written, kept, ...current.disputes };
+  if (content !== null) return written;
+  const { warnings = [], ...rest } = JSON.parse(written) as { warnings?: unknown[] };
+  return JSON.stringify({ ...rest, warnings: [...warnings, NOT_STORED] });
+}
+
+function withCurrentValues({ context, request }: Exchange, given: unknown) {
+  const { keep, keepDoubtful = true, base, input, dryRun } = request.query as ReplaceParameters;
+  if (keep === undefined) return { document: given, kept: [], disputes: {} };
+  const [{ state }, { keyring }] = [context.host(), context.sealing];
+  const intent =
+    input === undefined ? intentOf(state, base, keyring) : intentSince(state, storedInput(state, input), keyring);
+  const keeping = { keep: keptValuesIn(keep), intent };
+  const certain = keepDoubtful ? keeping : { ...keeping, intent: withoutDoubt(state, intent, keyring) };
+  const disputes = dryRun === true ? disputedValues(state, given, keeping, keyring) : {};
+  return { ...keepCurrent(state, given, certain), disputes };
+}
+
+/** Applies the table at the top. `apps` is set if they stay. */
+function treatApps(exchange: Exchange, keeper: AppKeeper, document: unknown) {
+  const { context, request } = exchange;
+  const { state, revision } = context.host();
+  const { keep = '', base } = request.query as ReplaceParameters;
+  const { ifMatch, key } = conditionsOf(exchange);
+  const apps = keeper.keepApps(state, document);
+  const staysApart = keep.split(',').includes('apps') || request.method === 'POST';
+  // The state machine reports the mismatch, or repeats the first result of the request.
+  const isStale = ifMatch !== undefined && ifMatch !== revision;
+  if (isStale && !(staysApart && key === undefined && keeper.isUnchangedFor(state, document, ifMatch)))
+    return { doubts: [], ...(staysApart && { apps }) };
+  const isJson = request.headers['content-type']?.startsWith('application/json') === true;
+  const hasRead = request.method === 'PUT' && isJson && ifMatch === revision && (base ?? revision) === revision;
+  const isEdit = hasRead && apps.hasSome;
+  const lacking = staysApart || isEdit ? [] : apps.lacking;
+  const unclear = refuseDoubts(
+    request,
+    'lacking',
+    lacking.map((name) => ({ name, effects: ['would lose a host, a secret or a certificate'], needsDecision: true })),
+  );
+  // `validate` and `diff` of earlier versions make dry runs of cluster files without `keep`.
+  const stays = staysApart || unclear.length > 0;
+  const copies = hasRead || base === revision ? [] : keeper.outdatedCopies(state, stays ? apps.document : document);
+  return {
+    ...(stays && { apps }),
+    doubts: [...unclear, ...refuseDoubts(request, 'outdated', copies)],
+    ...(isStale && { ifMatch: revision }),
+    isReplacement: isEdit && !staysApart,
+  };
+}
+
+export async function rollBack(exchange: Exchange, { revision, keep: words }: Rollback): Promise<WriteResult> {
+  const { context, request } = exchange;
+  const host = context.host();
+  const keep = words?.filter((word) => word !== 'apps');
+  const command = { type: 'config.rollback', revision, ...(keep && { keep }) } as const;
+  if (keep === undefined) return write(exchange, command);
+  return untilCurrent(exchange, async () => {
+    const keeper = await context.loadAppKeeper();
+    const { state } = host;
+    const config = readRollback(state, command);
+    if (config === undefined) return write(exchange, { type: command.type, revision });
+    // The log has no command for a partial rollback, so the history records a replacement.
+    const asReplacement = { type: 'config.replace', isRollback: true };
+    if (keeper !== undefined && words?.includes('apps')) {
+      const part = withoutOwned(config, keeper.ownedSince(state, revision));
+      const { document, ifApps } = keeper.keepApps(state, compact(ConfigSchema, part));
+      return write(exchange, { ...asReplacement, document, ifApps });
+    }
+    const undone =
+      keep.includes('states') && keeper?.undoneByRollback(state, config, revision, conditionsOf(exchange).author);
+    const doubts = refuseDoubts(request, 'rollback', undone || []);
+    const isKnown = clusterLevel(state) >= LEVEL_OF.rollbackKeep;
+    const draft = isKnown ? command : { ...asReplacement, document: compact(ConfigSchema, config) };
+    return withDoubts(await write(exchange, draft), doubts);
+  });
+}
