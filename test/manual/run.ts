@@ -69,7 +69,7 @@ export function demoSteps(heading: string, variant: Variant): Step[] {
   return stepsOf(section, variant);
 }
 
-async function runStep(shell: Shell, step: Step, location: string, waitMs = WAIT_MS): Promise<string> {
+export async function runStep(shell: Shell, step: Step, location: string, waitMs = WAIT_MS): Promise<string> {
   const isInBackground = step.mode === 'terminal';
   const deadlineMs = performance.now() + (step.mode === 'once' ? COMMAND_TIMEOUT_MS : waitMs);
   let read = shell.start(step.command, isInBackground);

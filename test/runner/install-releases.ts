@@ -13,13 +13,20 @@ const BUNDLE = join(REPOSITORY, 'scripts/bundle.mjs');
 /** Each round of a shuffled run has its own seed, and without a seed, vitest draws one later. */
 const isChoiceUnknown = process.env['FLOTILLA_TEST_SHUFFLE'] === '1' || !process.env['FLOTILLA_TEST_SEED'];
 
+/** Their manuals run in every integration run. */
+const LAST_TWO = Object.values(RELEASES).slice(-2);
+
 const sources = globSync('test/**/*.ts', { cwd: REPOSITORY, exclude: ['**/node_modules'] })
   .map((path) => readFileSync(join(REPOSITORY, path), 'utf8'))
   .filter((source) => source.includes('releasedCode('));
 const isNamedByTest = (version: string): boolean => sources.some((source) => source.includes(`RELEASES['${version}']`));
 
 for (const release of Object.values(RELEASES)) {
-  const isNeeded = isChoiceUnknown || CHOSEN_RELEASES.includes(release) || isNamedByTest(release.version);
+  const isNeeded =
+    isChoiceUnknown ||
+    LAST_TWO.includes(release) ||
+    CHOSEN_RELEASES.includes(release) ||
+    isNamedByTest(release.version);
   if (isNeeded && hasRelease(release.commit))
     execFileSync(process.execPath, [BUNDLE, await releasedCode(release.commit)], { stdio: 'inherit' });
 }
