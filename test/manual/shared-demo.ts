@@ -49,6 +49,6 @@ export class SharedDemo {
 
   async #configure(json: string): Promise<void> {
     const put = `curl -sS --fail-with-body -X PUT -H 'Content-Type: application/json'`;
-    await repeatCommand(this.shell, `${put} '${CONFIG_URL}?force=true&changeApps=*&wait=applied' -d '${json}'`);
+    await repeatCommand(this.shell, `${put} '${CONFIG_URL}?force=true&wait=applied' -d '${json}'`);
   }
 }

@@ -178,7 +178,7 @@ it('keeps apps in a whole document with keep=apps, and reports errors at their o
 });
 
 it.each([
-  ['', {}],
+  ['?keep=certificates,states', {}],
   ['?keep=certificates,states', { 'user-agent': 'script' }],
 ])('removes an app through PUT /v1/config%s only if the request shows that it is meant', async (query, agent) => {
   await succeed('POST /v1/apps', { apps: ['shop', 'blog', 'trial'].map((name) => appOf(name)) });
@@ -202,6 +202,12 @@ it.each([
   expect(await put(/trial/)).toEqual([200, 2]);
   expect(await put(/./, { more: '&changeApps=shop' })).toEqual([409, 2]);
   expect(await put(/./, { more: '&changeApps=shop,blog', hasMatch: false })).toEqual([200, 0]);
+});
+
+it('replaces the apps too with a plain PUT /v1/config, as earlier releases do', async () => {
+  await succeed('PUT /v1/apps/shop', appOf('shop'));
+  await succeed('PUT /v1/config', {});
+  expect((await succeed('GET /v1/apps')).items).toEqual([]);
 });
 
 it('lets If-Match with keep=apps ignore the changes of apps, unless the document has them', async () => {

@@ -5,6 +5,7 @@
  * |--------------------------------------------------------------------|------------------------|
  * | has `keep=apps`, or is a file that `apply` stores                  | stay                   |
  * | names them in `changeApps`                                         | are removed            |
+ * | is JSON without `keep`, which has always replaced everything       | are removed            |
  * | is an edit: JSON with `If-Match`, which still has some other app   | are removed            |
  * | any other                                                          | refusal                |
  *
@@ -210,7 +211,8 @@ function treatApps(exchange: Exchange, keeper: AppKeeper, document: unknown) {
     return { doubts: [], ...(staysApart && { apps }) };
   const isJson = request.headers['content-type']?.startsWith('application/json') === true;
   const hasRead = request.method === 'PUT' && isJson && ifMatch === revision && (base ?? revision) === revision;
-  const isEdit = hasRead && apps.hasSome;
+  const isWhole = request.method === 'PUT' && isJson && keep === '' && base === undefined;
+  const isEdit = isWhole || (hasRead && apps.hasSome);
   const lacking = staysApart || isEdit ? [] : apps.lacking;
   const unclear = refuseDoubts(
     request,
@@ -219,7 +221,8 @@ function treatApps(exchange: Exchange, keeper: AppKeeper, document: unknown) {
   );
   // `validate` and `diff` of earlier versions make dry runs of cluster files without `keep`.
   const stays = staysApart || unclear.length > 0;
-  const copies = hasRead || base === revision ? [] : keeper.outdatedCopies(state, stays ? apps.document : document);
+  const copies =
+    isWhole || hasRead || base === revision ? [] : keeper.outdatedCopies(state, stays ? apps.document : document);
   return {
     ...(stays && { apps }),
     doubts: [...unclear, ...refuseDoubts(request, 'outdated', copies)],
