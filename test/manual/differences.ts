@@ -15,6 +15,8 @@ export interface Difference {
 const ONE_CLIENT =
   'One client that fails on one pattern of URLs may be a bot, which woke people for a site that worked.';
 
+const LONE_FLOOD = 'A pool was limited although its flood delayed nobody else, which slowed down batch jobs.';
+
 export const DIFFERENCES: readonly Difference[] = [
   {
     versions: ['0.7.0', '0.8.0'],
@@ -34,14 +36,22 @@ export const DIFFERENCES: readonly Difference[] = [
     versions: ['0.7.0'],
     page: 'docs/overload.md',
     step: './flotilla top',
-    instead: { command: "curl -s -o /dev/null 'http://127.0.0.1:8081/slow?ms=200' && ./flotilla top --once" },
-    because: 'A pool was limited although its flood delayed nobody else, which slowed down batch jobs.',
+    instead: { output: '… busiest client 127.0.0.2 …' },
+    because: LONE_FLOOD,
+  },
+  {
+    versions: ['0.7.0'],
+    page: 'docs/overload.md',
+    step: 'curl -s --max-time 2',
+    instead: { command: 'curl -fsS -o /dev/null http://127.0.0.1:8081/page1', output: null },
+    because: LONE_FLOOD,
   },
   {
     versions: ['0.8.0'],
     page: 'docs/apps.md',
     step: './flotilla route web/offer',
-    instead: { exitCode: 0 },
-    because: 'The refusal of a route that takes nothing from the app broke the scripts of 0.7.0.',
+    instead: { command: `./flotilla route web/offer '{ match: { host: shop.test }, respond: { status: 410 } }'` },
+    because:
+      'The refusal of a route for one path broke the scripts of 0.7.0. One that takes all requests is still refused.',
   },
 ];

@@ -113,10 +113,10 @@ const REAL_REQUESTS = [
     'only to add a query',
   ),
   trafficRule(
-    'waits for an old server whose errors an avoidance hides',
+    'waits for an old server that has stopped working',
     'traffic-verdict',
-    without('isHidden || '),
-    'avoided after a few errors',
+    without('haveAllStopped || '),
+    'serves nothing after a few errors',
   ),
 ];
 
