@@ -69,7 +69,7 @@ export function orderOf({ acme }: App, host: string, sources: OrderSources): Ord
     if (!hasSameSettings(own, wanted)) return keeping(host, own);
     if (directoryOf(kept) === directory) return { settings: wanted };
   }
-  const inUse = [...ofApp, ...ofCluster].filter(({ domains }) => !common || domains.includes(host));
+  const inUse = [...ofApp, ...ofCluster.filter(({ domains }) => !common || domains.includes(host))];
   const other = inUse.find((order) => isDefault && !isLetsEncrypt(order));
   if (other === undefined) return { settings: wanted };
   const lines = `${lineFor({ ...accountOf(other), ...acme })}, or for Let's Encrypt ${lineFor(wanted)}`;

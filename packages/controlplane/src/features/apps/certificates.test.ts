@@ -36,6 +36,11 @@ function retire() {
   return presented();
 }
 
+it('warns of a certificate in the file that an earlier one hides', async () => {
+  const certificates = [upload, await certificateOf('renewed', 'shop.example.com')];
+  expect(warningsOf(log.apply(shop('shop', { certificates })))).toContain('while upload is valid');
+});
+
 describe('the CA', () => {
   it('follows the file and the settings, with nothing left of earlier ones', () => {
     log.applyCluster({ settings: { acme: ACME } });
@@ -53,6 +58,12 @@ describe('the CA', () => {
     log.apply([shop('shop', { acme: STAGING }), appOf('lab', { acme: ACME })]);
     log.apply(shop());
     expect(orderOf()?.directory).toBe(DEFAULT_ACME_DIRECTORY);
+  });
+
+  it("is not Let's Encrypt for a further host of an app with a private one, if the settings name only an address", () => {
+    log.apply(shop('shop', { acme: ACME }));
+    log.applyCluster({ settings: { acme: { email: 'ops@example.com' } } });
+    expect(refusalOf(() => log.apply(shop('intranet')))).toContain('no CA is named for intranet.example.com');
   });
 
   it('must be named once a private one is in use, except by a rollback', () => {

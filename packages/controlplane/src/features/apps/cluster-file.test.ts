@@ -16,3 +16,11 @@ it('finds the login that somebody else has added after the revision of a rollbac
   log.apply(appOf('shop', { filters: [{ type: 'basic-auth', users: 'staff' }] }), { author: 'team' });
   expect([undone('admin'), undone('team')]).toEqual([['shop'], []]);
 });
+
+it('names a deleted app that a rollback brings back, without asking for a decision', () => {
+  const log = new AppLog();
+  const { revision } = log.apply([appOf('shop'), appOf('blog')]);
+  log.delete('shop');
+  const undone = undoneByRollback(log.state, readRollback(log.state, { revision })!, revision, 'admin');
+  expect(undone).toEqual([{ name: 'shop', effects: [expect.stringContaining('--keep-apps')], needsDecision: false }]);
+});

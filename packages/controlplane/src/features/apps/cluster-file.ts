@@ -122,5 +122,10 @@ export function undoneByRollback(
       `would lose a login or access rule, and ${other.author || 'anonymous'} has changed it since`,
     );
   });
-  return [...apps, ...secrets];
+  // Undoing a deletion is what people roll back for, so it needs no decision.
+  const effects = ['was deleted since, and is served again. To leave the apps as they are, roll back with --keep-apps'];
+  const returning = Array.from(state.apps.entries()).flatMap(([name, { removedRevision = 0, owns }]) =>
+    removedRevision > revision && owns.some((key) => described.has(key)) ? { name, effects, needsDecision: false } : [],
+  );
+  return [...apps, ...secrets, ...returning];
 }

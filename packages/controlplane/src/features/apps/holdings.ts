@@ -43,10 +43,11 @@ export class Holdings {
     return this.#includes(this.state.scopedItems.get(`${kind}/${name}`));
   }
 
+  /** A host that gets a certificate only until its own is issued must not keep the owner from renewing it. */
   usersOf(kind: ItemKind, name: string): Record<'own' | 'others', readonly string[]> {
     const users = [
       ...this.#uses.referrers(`${kind}/${name}`),
-      ...(kind === 'secret' ? [] : this.#uses.ofCertificate(name)),
+      ...(kind === 'secret' ? [] : this.#uses.ofCertificate(name, [false])),
     ];
     const isOwn = (user: string): boolean => this.hasApp(this.state.appClaims.get(user));
     return { own: users.filter(isOwn), others: users.filter((user) => !isOwn(user)) };

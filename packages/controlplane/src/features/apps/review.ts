@@ -1,6 +1,7 @@
 /** Checks how a planned change of apps affects other sites, and how those affect the apps. */
 import { type ErrorDetail, KIND_OF, refusesAll } from '@flotilla/shared';
 import { isConditional, type ListenerRef, siteOf, widerHosts } from '@flotilla/shared/apps';
+import { certificateFacts } from '@flotilla/shared/runtime';
 import { acmeWarnings, answerableChallenges } from '@flotilla/shared/schema';
 import { clusterLevel, type ReadonlyState } from '../../state-machine/index.ts';
 import { type Delta, rowsOf, servedCertificate, readSettings, steeringOf } from '../configuration/state/index.ts';
@@ -90,7 +91,21 @@ function certificateFindings(review: Review, target: Target, origin: TargetOrigi
       })),
   );
   const chosen = certificates.length === 0 ? null : review.uses.choice.chosen(listener.name, host);
-  if (chosen === null || certificates.includes(chosen)) return { conflicts, warnings: [] };
+  if (chosen === null) return { conflicts, warnings: [] };
+  if (certificates.includes(chosen)) {
+    const factsOf = (name: string) => certificateFacts(review.after.certificates.get(name)?.certPem ?? '');
+    const first = factsOf(chosen);
+    const isHidden = (name: string): boolean =>
+      name !== chosen &&
+      first !== null &&
+      first.notAfterMs > Date.now() &&
+      factsOf(name)?.keyAlgorithm === first.keyAlgorithm;
+    const message = `no visitor of ${host} gets this certificate while ${chosen} is valid; put it first, or remove that one`;
+    return {
+      conflicts,
+      warnings: certificates.filter(isHidden).map((name) => ({ path: certificatePath(app, name, ''), message })),
+    };
+  }
   const key = keyOf('certificate', chosen);
   const isPending = !certificates.some((name) => servedCertificate(review.after, name));
   if (isPending && target.leftovers.includes(key)) return { conflicts, warnings: [] };

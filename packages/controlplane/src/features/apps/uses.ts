@@ -59,13 +59,13 @@ export class Uses {
   }
 
   /** Returns the items that name the certificate, and the hosts that get it by their name, now or once all are issued. */
-  ofCertificate(name: string): string[] {
+  ofCertificate(name: string, times = [true, false]): string[] {
     const hosts = this.#presenting(name).flatMap((listener) => {
       const mapped = Object.entries(listener.tls?.certificateByName ?? {}).flatMap(([host, item]) =>
         item === name ? host : [],
       );
       return this.hostsNamed(listener.name, [...serverNames(this.#state.certificates.get(name)), ...mapped]).filter(
-        (host) => [true, false].some((isNow) => this.choice.chosen(listener.name, host, isNow) === name),
+        (host) => times.some((isNow) => this.choice.chosen(listener.name, host, isNow) === name),
       );
     });
     // An app may list a CA that the filters of other sites or the settings also trust.

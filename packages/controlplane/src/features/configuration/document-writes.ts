@@ -94,7 +94,8 @@ function undecided(request: FastifyRequest, doubts: readonly AffectedApp[]): Aff
 /** Throws unless `changeApps` has decided. A dry run gets the doubts back instead. */
 export function refuseDoubts(request: FastifyRequest, kind: keyof typeof DOUBTS, all: readonly AffectedApp[]) {
   const doubts = undecided(request, all);
-  if (doubts.length === 0 || (request.query as WriteParameters).dryRun === true) return doubts;
+  if (!doubts.some(({ needsDecision }) => needsDecision) || (request.query as WriteParameters).dryRun === true)
+    return doubts;
   const names = [...new Set(doubts.map(({ name }) => name))];
   const listed = [...new Set(all.map(({ name }) => name))];
   // A secret of a team may belong to a pattern of apps, which `changeApps` cannot name.

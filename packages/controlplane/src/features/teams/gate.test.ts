@@ -274,10 +274,26 @@ it('renews what only its app uses, whoever has stored it, and keeps that when th
   await must(admin('PUT', '/v1/apps/wiki', { ...app, filters }));
   const health = { protocol: 'redis', passwordSecret: 'wiki' };
   expect((await second('PUT', '/v1/apps/wiki', { ...app, filters, health })).text).toContain('set it with this token');
+  await second('PUT', '/v1/secrets/wiki', { value: '(kept)' });
+  expect((await second('PUT', '/v1/apps/wiki', { ...app, filters, health })).status).toBe(403);
   await must(second('PUT', '/v1/apps/kb', { ...app, filters, renamedFrom: 'wiki' }));
   expect([await statuses(first), await statuses(second)].flat()).toEqual([403, 403, 200, 200]);
   await must(second('DELETE', '/v1/apps/kb'));
   expect([await statuses(first), await statuses(second)].flat()).toEqual([403, 403, 200, 200]);
+});
+
+it("never sends an admin's secret to its backend, and cannot replace one that another app uses too", async () => {
+  await must(admin('PUT', '/v1/secrets/lent', { value: 'ann:{SHA}x' }));
+  const app = (host: string) => shopApp({ hosts: [host], filters: [{ type: 'basic-auth', users: 'lent' }] });
+  await must(admin('PUT', '/v1/apps/shop-lent', app('lent.shop.test')));
+  await must(shop('PUT', '/v1/secrets/lent', { value: 'bob:{SHA}x' }));
+  await must(admin('PUT', '/v1/secrets/lent', { value: 'ann:{SHA}x' }));
+  const health = { protocol: 'redis', passwordSecret: 'lent' };
+  expect((await shop('PUT', '/v1/apps/shop-lent', { ...app('lent.shop.test'), health })).status).toBe(403);
+  await must(admin('PUT', '/v1/apps/lender', app('lender.test')));
+  expect((await shop('GET', '/v1/secrets/lent')).status).not.toBe(200);
+  expect((await shop('PUT', '/v1/secrets/lent', { value: 'bob:{SHA}x' })).status).toBe(403);
+  for (const name of ['shop-lent', 'lender']) await must(admin('DELETE', `/v1/apps/${name}`));
 });
 
 it('does not adopt a wildcard of the cluster that only its app gets, and is warned of an upload that nobody gets', async () => {

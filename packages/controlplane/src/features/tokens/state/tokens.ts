@@ -64,11 +64,14 @@ function retire({ state: { apiTokens, formerTokens }, index, timeMs }: Context, 
   apiTokens.delete(name);
 }
 
-/** After a hand-over, the new value must not fall back to the first team once no app uses it. */
+/**
+ * After a hand-over, the new value must not fall back to the first team once no app uses it. An admin's secret never gets a
+ * record, because that would let the team send the value to its own backend, also once the admin has restored it.
+ */
 export function recordAuthor({ state, author }: Context, key: string, isCreated: boolean): void {
   const apps = scopedTokenOf(state, author)?.scope?.apps;
   if (apps === undefined) return;
-  const isSameTeam = state.scopedItems.get(key)?.every((app) => matchesAny(apps, app)) === true;
+  const isSameTeam = state.scopedItems.get(key)?.every((app) => matchesAny(apps, app)) ?? key.startsWith('secret/');
   const isClaimed = callHooks(state, 'appOfKey', state, key).some(Boolean);
   const isHandedOver = clusterLevel(state) >= LEVEL_OF.storedItems && !isSameTeam && !isClaimed;
   if (isCreated || isHandedOver) state.scopedItems.set(key, apps);
