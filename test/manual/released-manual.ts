@@ -58,8 +58,6 @@ async function useRelease(shell: Shell, { commit }: Release, command: 'released'
 }
 
 export function testReleasedManual(release: Release, command: 'released' | 'current'): void {
-  const title = `the manual of ${release.version} with ${command === 'current' ? "today's" : 'its own'} command`;
-  if (!hasRelease(release.commit)) return void it.skip(title);
   const run = async (shell: Shell, page: string, markdown: string): Promise<void> => {
     const hasDemo = setupOf(markdown) === 'demo';
     const put = `curl -sS --fail-with-body -X PUT -H 'Content-Type: application/json' -d '${JSON.stringify(APP)}'`;
@@ -73,7 +71,14 @@ export function testReleasedManual(release: Release, command: 'released' | 'curr
     }
     if (hasDemo) await repeatCommand(shell, `curl -fsS ${DEMO_API}/apps/bystander >/dev/null`);
   };
-  const isRepeated = command === 'current' && release !== PREVIOUS_RELEASE;
-  const pages = isRepeated ? withoutRepeated(pagesOf(release)) : pagesOf(release);
-  describe(title, () => testPages({ pages, prepare: (shell) => useRelease(shell, release, command), run }));
+  const isKnown = hasRelease(release.commit);
+  describe.skipIf(!isKnown)(
+    `the manual of ${release.version} with ${command === 'current' ? "today's" : 'its own'} command`,
+    () => {
+      const isRepeated = command === 'current' && release !== PREVIOUS_RELEASE;
+      const all = isKnown ? pagesOf(release) : new Map([['README.md', '']]);
+      const pages = isKnown && isRepeated ? withoutRepeated(all) : all;
+      testPages({ pages, prepare: (shell) => useRelease(shell, release, command), run });
+    },
+  );
 }

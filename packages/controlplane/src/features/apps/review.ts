@@ -97,6 +97,7 @@ function certificateFindings(review: Review, target: Target, origin: TargetOrigi
     const first = factsOf(chosen);
     const isHidden = (name: string): boolean =>
       name !== chosen &&
+      factsOf(name)?.dnsNames.every((item) => first?.dnsNames.includes(item)) === true &&
       first !== null &&
       first.notAfterMs > Date.now() &&
       factsOf(name)?.keyAlgorithm === first.keyAlgorithm;

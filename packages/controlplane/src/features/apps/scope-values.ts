@@ -73,11 +73,12 @@ export const VALUE_CHECKS: Readonly<Record<Meaning, Check>> = {
   certificate,
   authority: certificate,
   secret: (name, { own }) =>
-    !own.has('secret', name) && `the apps of this token have no secret ${name}; set it with this token first`,
+    !own.has('secret', name) &&
+    `the apps of this token have no secret ${name}; set it with this token first, under a new name if an admin has created it`,
   // A backend or provider of the team's choice gets the value, which the team must therefore know already.
   sentSecret: (name, { own }) =>
     !(own.has('secret', name) && own.hasStored('secret', name)) &&
-    `the apps of this token have no secret ${name}; set it with this token first`,
+    `the apps of this token have no secret ${name}; set it with this token first, under a new name if an admin has created it`,
   sharedName,
   backend(text, place) {
     const address = isSocketAddress(text) ? null : parseBackendAddress(text);

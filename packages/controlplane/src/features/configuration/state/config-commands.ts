@@ -90,7 +90,8 @@ export function applyConfigCommand(context: Context, command: ConfigCommand): Co
     commitPlan(context, planned.plan, planned.target, changed ? planned.summary : 'no change');
   }
   if (command.type === 'config.rollback') callHooks(context.state, 'afterRollback', context, command.revision);
-  if (changed && command.type === 'resource.put' && (command.kind === 'secret' || command.kind === 'certificate'))
+  // A write that keeps the value of a secret does not show that its author knows it.
+  if (command.type === 'resource.put' && ((command.kind === 'secret' && changed) || command.kind === 'certificate'))
     callHooks(context.state, 'onResourceStored', context, `${command.kind}/${command.name}`, created === true);
   if (input !== undefined) recordInput(context, input);
   return ok(context, changed, created);
