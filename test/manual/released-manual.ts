@@ -3,10 +3,12 @@
  * has an app, which no page knows of. Exit codes and effects must be as the manual shows, or be in `differences.ts`.
  */
 import { execFileSync } from 'node:child_process';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, it } from 'vitest';
 import { REPOSITORY } from '../harness/process.ts';
 import { hasRelease, PREVIOUS_RELEASE, type Release, releasedCode } from '../harness/released-code.ts';
+import { read } from '../repo/workspace.ts';
 import { DIFFERENCES } from './differences.ts';
 import { testPages } from './page-suite.ts';
 import { setupOf, type Step, stepsOf } from './page.ts';
@@ -30,9 +32,15 @@ function pagesOf({ commit }: Release): Map<string, string> {
   return new Map([`${commit}:README.md`, ...paths].map((path) => [path.slice(commit.length + 1), git('show', path)]));
 }
 
-/** With today's command, a page that the last release still has in the same form needs only one run. */
-function withoutRepeated(pages: Map<string, string>): Map<string, string> {
-  const last = pagesOf(PREVIOUS_RELEASE);
+/** With today's command, a page needs no run if the next version has it in the same form, and runs it in the same way. */
+function withoutRepeated(release: Release): Map<string, string> {
+  const pages = pagesOf(release);
+  // Today's own pages run without the app, which only those with a demo get here.
+  const isClone = (page: string): boolean => existsSync(join(REPOSITORY, page)) && setupOf(read(page)) !== 'demo';
+  const last =
+    release === PREVIOUS_RELEASE
+      ? new Map([...pages.keys()].filter(isClone).map((page) => [page, read(page)]))
+      : pagesOf(PREVIOUS_RELEASE);
   const scriptOf = (markdown = ''): string =>
     JSON.stringify(stepsOf(markdown, 'npm').map((step) => ({ ...expectationOf(step), line: 0 })));
   return new Map([...pages].filter(([page, markdown]) => scriptOf(markdown) !== scriptOf(last.get(page))));
@@ -75,9 +83,8 @@ export function testReleasedManual(release: Release, command: 'released' | 'curr
   describe.skipIf(!isKnown)(
     `the manual of ${release.version} with ${command === 'current' ? "today's" : 'its own'} command`,
     () => {
-      const isRepeated = command === 'current' && release !== PREVIOUS_RELEASE;
-      const all = isKnown ? pagesOf(release) : new Map([['README.md', '']]);
-      const pages = isKnown && isRepeated ? withoutRepeated(all) : all;
+      const choose = command === 'current' ? withoutRepeated : pagesOf;
+      const pages = isKnown ? choose(release) : new Map([['README.md', '']]);
       testPages({ pages, prepare: (shell) => useRelease(shell, release, command), run });
     },
   );
