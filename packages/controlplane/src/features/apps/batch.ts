@@ -3,7 +3,6 @@ import { type ErrorDetail, FlotillaError } from '@flotilla/shared';
 import { type Certificate, type ListenerRef, siteOf, widerHosts } from '@flotilla/shared/apps';
 import { ERRORS_MAX_COUNT } from '@flotilla/shared/schema';
 import type { ReadonlyState } from '../../state-machine/index.ts';
-import { CertificateChoice } from './certificate-choice.ts';
 import { type LiveRoutes, readRoutes } from './site.ts';
 import { keyOf, liveApp, namesIn } from './state/rows.ts';
 import type { AppRow } from './state/tables.ts';
@@ -51,7 +50,7 @@ export class Batch {
       for (const key of keys) this.listedBy.getOrInsert(key, app);
     }
     this.routes = readRoutes(state, new Set([...this.#hosts].flatMap((host) => [host, ...widerHosts(host)])));
-    this.uses = new Uses(state, new CertificateChoice(state));
+    this.uses = new Uses(state);
     const shared = (state.order.get('certificates') ?? []).filter(
       (name) => !state.appClaims.has(keyOf('certificate', name)),
     );

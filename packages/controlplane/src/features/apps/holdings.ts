@@ -4,7 +4,7 @@ import { siteOf, widerHosts } from '@flotilla/shared/apps';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import { matchesAny } from '../tokens/index.ts';
 import { type TokenPeriod, tokenPeriods } from '../tokens/state/index.ts';
-import { CertificateChoice, serverNames } from './certificate-choice.ts';
+import { serverNames } from './certificate-choice.ts';
 import { liveApps, namesIn } from './state/rows.ts';
 import type { AppRow } from './state/tables.ts';
 import { Uses } from './uses.ts';
@@ -23,7 +23,7 @@ export class Holdings {
   constructor(state: ReadonlyState, { apps, hosts = [] }: Pick<TokenScope, 'apps'> & Partial<TokenScope>) {
     this.state = state;
     this.#scope = { apps, hosts };
-    this.#uses = new Uses(state, new CertificateChoice(state));
+    this.#uses = new Uses(state);
   }
 
   hasApp(name: string | undefined): boolean {

@@ -10,6 +10,7 @@ import {
   siteOf,
   widerHosts,
 } from '@flotilla/shared/apps';
+import { DNS_USER } from '../configuration/index.ts';
 import { ownerOf, rowsOf, type StoredRoute } from '../configuration/state/index.ts';
 import { isDefaultPool } from '../providers/state/index.ts';
 import type { Batch } from './batch.ts';
@@ -21,7 +22,7 @@ import { poolReferences, routeReferences } from './references.ts';
 import { entryOf, type Origin, poolWithoutStates, readPool, type Site } from './site.ts';
 import { keyOf, type KeyKind, namesIn } from './state/rows.ts';
 import type { Wish } from './target.ts';
-import { DNS_USER, userText } from './uses.ts';
+import { userText } from './uses.ts';
 
 export function hostConflicts(batch: Batch, { app, hosts }: App): ErrorDetail[] {
   return hosts.flatMap((host, at) => {

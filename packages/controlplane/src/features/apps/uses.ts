@@ -1,61 +1,28 @@
 /** Finds what uses a pool or a certificate. Users are keys such as `host/shop.example.com` and `listener/db`. */
 import type { StoredListener } from '@flotilla/shared';
-import { servesHttp, siteOf } from '@flotilla/shared/apps';
-import { namesUsedBy, poolOfRecord } from '@flotilla/shared/schema';
+import { siteOf, wildcardOf } from '@flotilla/shared/apps';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import { itemUsers } from '../configuration/index.ts';
-import { steeringOf, type StoredRoute } from '../configuration/state/index.ts';
-import { type CertificateChoice, positionOn, serverNames, wildcardOf } from './certificate-choice.ts';
-import { listenerReferences, type Reference, routeReferences } from './references.ts';
+import { CertificateChoice, positionOn, serverNames } from './certificate-choice.ts';
 import { keyOf } from './state/rows.ts';
-
-/** The user that stands for a record of `steering.dns`. */
-export const DNS_USER = 'DNS/record';
 
 export const userText = (user: string): string =>
   user === 'host/*' ? 'a route for all hosts' : user.replace('/', ' ');
-
-/** Scanning for one name is much faster than building an index, which only a change of many apps needs. */
-const SCANS_MAX_COUNT = 8;
 
 export class Uses {
   readonly choice: CertificateChoice;
   readonly #state: ReadonlyState;
   readonly #hosts = new Map<string, ReadonlySet<string>>();
   readonly #byWildcard = new Map<string, ReadonlyMap<string, readonly string[]>>();
-  #ofPools: ReadonlyMap<string, readonly string[]> | undefined;
   #referrers: ReadonlyMap<string, readonly string[]> | undefined;
-  #scansCount = 0;
 
-  constructor(state: ReadonlyState, choice: CertificateChoice) {
+  constructor(state: ReadonlyState, choice = new CertificateChoice(state)) {
     this.#state = state;
     this.choice = choice;
   }
 
   ofPool(name: string): readonly string[] {
-    const mayUse = ({ pool, split, filters = [] }: StoredRoute): boolean =>
-      pool === name || split.length > 0 || filters.some((filter) => namesUsedBy(filter, 'pools').includes(name));
-    if (this.#scansCount++ < SCANS_MAX_COUNT) return this.#poolUsers(mayUse).get(name) ?? [];
-    return (this.#ofPools ??= this.#poolUsers(() => true)).get(name) ?? [];
-  }
-
-  #poolUsers(mayUse: (route: StoredRoute) => boolean): Map<string, string[]> {
-    const users = new Map<string, string[]>();
-    const add = (references: readonly Reference[], user: string): void => {
-      for (const { list, name } of references) if (list === 'pools') users.getOrInsert(name, []).push(user);
-    };
-    for (const [name, row] of this.#state.listeners.entries()) {
-      add(listenerReferences(row), keyOf('listener', name));
-      for (const route of row.routes.filter(mayUse)) {
-        const host = servesHttp(row) ? siteOf(route) : '';
-        add(routeReferences(route), host === '' ? keyOf('listener', name) : keyOf('host', host));
-      }
-    }
-    for (const [name, { route }] of this.#state.providedRoutes.entries())
-      if (mayUse(route)) add(routeReferences(route), route.match.host ? keyOf('host', siteOf(route)) : `route/${name}`);
-    for (const { records } of steeringOf(this.#state).dns?.zones ?? [])
-      for (const record of records) users.getOrInsert(poolOfRecord(record) ?? '', []).push(DNS_USER);
-    return users;
+    return this.referrers(keyOf('pool', name));
   }
 
   /** Returns the items that name the certificate, and the hosts that get it by their name, now or once all are issued. */

@@ -9,7 +9,7 @@ import type { ConfigContext } from './submit.ts';
 export type { Intention } from './app-gate.ts';
 export { ALL_KEPT, canonicalConfig, KEPT_PLACEHOLDER } from './canonical.ts';
 export { findContentErrors } from './content-checks.ts';
-export { itemUsers } from './item-users.ts';
+export { DNS_USER, itemUsers } from './item-users.ts';
 export { refuseDoubts } from './document-writes.ts';
 export { examineDelta, examineDocument, type Examined } from './examine.ts';
 export { guardOf, type GuardParameters, withGuardParameters } from './guard-query.ts';

@@ -1,8 +1,11 @@
-/** Finds what refers to each secret and certificate. */
+/** Finds what refers to each secret, certificate and pool. */
 import { servesHttp, siteOf } from '@flotilla/shared/apps';
-import { namesUsedBy, secretOfDnsProvider, secretsOfPool } from '@flotilla/shared/schema';
+import { namesUsedBy, poolOfRecord, secretOfDnsProvider, secretsOfPool } from '@flotilla/shared/schema';
 import type { ReadonlyState } from '../../state-machine/index.ts';
-import { ownerOf, readSettings, type StoredRoute } from './state/index.ts';
+import { ownerOf, readSettings, steeringOf, type StoredRoute } from './state/index.ts';
+
+/** The user that stands for a record of `steering.dns`. */
+export const DNS_USER = 'DNS/record';
 
 /**
  * Maps keys such as `secret/users` to users such as `host/shop.example.com`, `pool/db` and `settings`. It leaves out the
@@ -10,22 +13,36 @@ import { ownerOf, readSettings, type StoredRoute } from './state/index.ts';
  */
 export function itemUsers(state: ReadonlyState): Map<string, string[]> {
   const users = new Map<string, string[]>();
-  const add = (user: string, kind: 'secret' | 'certificate', names: readonly (string | null | undefined)[]): void => {
+  const add = (
+    user: string,
+    kind: 'secret' | 'certificate' | 'pool',
+    names: readonly (string | null | undefined)[],
+  ): void => {
     for (const name of names) if (name) users.getOrInsert(`${kind}/${name}`, []).push(user);
   };
-  const addFilters = (user: string, filters: StoredRoute['filters'] = []): void => {
+  const addFilters = (user: string, filters: StoredRoute['filters'] = [], poolUser = user): void => {
     for (const filter of filters) {
       add(user, 'secret', namesUsedBy(filter, 'secrets'));
+      add(poolUser, 'pool', namesUsedBy(filter, 'pools'));
       if (filter.type === 'client-certificate') add(user, 'certificate', [filter.ca].flat());
     }
+  };
+  const addRoute = (user: string, { pool, split, filters }: StoredRoute, poolUser: string): void => {
+    add(poolUser, 'pool', [pool, ...split.map((share) => share.pool)]);
+    addFilters(user, filters, poolUser);
   };
   for (const [name, row] of state.listeners.entries()) {
     const isByHost = servesHttp(row) && ownerOf(state, { kind: 'listener', name }) === undefined;
     add(`listener/${name}`, 'certificate', [row.tls?.clientCa, ...(isByHost ? [] : (row.tls?.certificates ?? []))]);
     addFilters(`listener/${name}`, row.filters);
-    for (const route of row.routes) if (route.filters) addFilters(`host/${siteOf(route)}`, route.filters);
+    for (const route of row.routes) {
+      const user = `host/${siteOf(route)}`;
+      addRoute(user, route, servesHttp(row) && route.passthrough !== true ? user : `listener/${name}`);
+    }
   }
-  for (const [name, { route }] of state.providedRoutes.entries()) addFilters(`route/${name}`, route.filters);
+  for (const [name, { route }] of state.providedRoutes.entries())
+    addRoute(`route/${name}`, route, route.match.host ? `host/${siteOf(route)}` : `route/${name}`);
+  for (const { records } of steeringOf(state).dns?.zones ?? []) add(DNS_USER, 'pool', records.map(poolOfRecord));
   for (const [name, pool] of state.pools.entries()) {
     add(`pool/${name}`, 'secret', secretsOfPool(pool));
     for (const tls of [pool.upstream.tls, pool.health.tlsOptions])
