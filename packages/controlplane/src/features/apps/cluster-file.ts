@@ -5,7 +5,7 @@ import type { ReadonlyState } from '../../state-machine/index.ts';
 import { planDocument, readConfig, readConfigAt, stateAfter } from '../configuration/state/index.ts';
 import { editsOf } from './edits.ts';
 import { shapeOf } from './keep-apps.ts';
-import { certificateReferences, listenerReferences, poolReferences, routeReferences } from './references.ts';
+import { referencesIn } from './references.ts';
 import { readRoutes, type Site, withoutStates } from './site.ts';
 import { keyOf, liveApps, namesIn } from './state/rows.ts';
 import type { AppRow } from './state/tables.ts';
@@ -30,12 +30,7 @@ export function ownedSince(state: ReadonlyState, since: number): { name: string;
   // A pool can refer to a certificate, and that to another one and to a secret.
   for (let count = Infinity; owners.size < count; ) {
     count = owners.size;
-    const { listeners, pools, certificates } = withoutOwned(config, [{ keys: [...owners.keys()] }]);
-    const references = [
-      ...listeners.flatMap((item) => [...listenerReferences(item), ...item.routes.flatMap(routeReferences)]),
-      ...pools.flatMap(poolReferences),
-      ...certificates.flatMap(certificateReferences),
-    ];
+    const references = referencesIn(withoutOwned(config, [{ keys: [...owners.keys()] }]));
     for (const { list, name } of references) owners.delete(`${list.slice(0, -1)}/${name}`);
   }
   const byApp = Map.groupBy(owners.keys(), (key) => owners.get(key) as string);

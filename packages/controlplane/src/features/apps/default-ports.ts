@@ -4,7 +4,7 @@ import { type App, DEFAULT_PORTS, type ListenerRef, type Placement } from '@flot
 import { ownerOf } from '../configuration/state/index.ts';
 import type { Batch } from './batch.ts';
 import { clientPort, reachablePorts, unpublishedWarnings } from './client-ports.ts';
-import { within } from './parse.ts';
+import { within } from './file-paths.ts';
 import { keyOf, namesIn } from './state/rows.ts';
 import type { AppRow } from './state/tables.ts';
 import type { Wish } from './target.ts';

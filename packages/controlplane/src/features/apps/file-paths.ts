@@ -8,6 +8,10 @@ export const joinPath = (...parts: readonly string[]): string =>
     .filter((part) => part !== '')
     .join('.');
 
+export const within =
+  (prefix: string) =>
+  <T extends { readonly path: string }>(detail: T): T => ({ ...detail, path: joinPath(prefix, detail.path) });
+
 /** `at` is a position in `rulesOf(app)`, and `rest` a path in that route, with its leading dot. */
 export function routePath(app: App, at: number, rest: string): string {
   const route = app.routes?.[at];
@@ -18,7 +22,11 @@ export function routePath(app: App, at: number, rest: string): string {
   return own < 0 ? `filters[${index}]${inner}` : `routes[${at}].filters[${own}]${inner}`;
 }
 
-export function poolPath(app: App, name: string, rest: string): string {
+/** `key` is that of something that the app owns, such as `pool/api`. */
+export function itemPath(app: App, key: string, rest: string): string {
+  const [kind, name = ''] = key.split('/');
+  if (kind === 'certificate') return certificatePath(app, name, rest);
+  if (kind !== 'pool') return 'hosts';
   const at = app.pools?.findIndex((pool) => pool.name === name) ?? -1;
   if (at !== -1) return `pools[${at}]${rest}`;
   return mainPoolOf(app, name) === null || rest === '' || rest === '.name' ? 'app' : joinPath(rest);

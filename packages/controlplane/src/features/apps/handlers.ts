@@ -14,9 +14,9 @@ import {
 } from '../configuration/index.ts';
 import type { NodePorts } from './client-ports.ts';
 import { isUnchangedFor, outdatedCopies } from './cluster-file.ts';
-import { joinPath } from './file-paths.ts';
+import { joinPath, within } from './file-paths.ts';
 import { maintenanceFilter, type MaintenancePage } from './maintenance.ts';
-import { invalidApps, parseApp, within } from './parse.ts';
+import { invalidApps, parseApp } from './parse.ts';
 import { proposeApps, proposeDeletion, proposeMaintenance, proposeRollback } from './proposal.ts';
 import { checkFiles } from './scope.ts';
 import { type AppParameters, type AppResult, type Exchange, submitApps } from './submit.ts';

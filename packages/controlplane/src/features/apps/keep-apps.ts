@@ -12,6 +12,7 @@ import {
   freeName,
   isBareListener,
   type Listener,
+  partsByKey,
   replaceRoutes,
   type Route,
   servesHttp,
@@ -44,6 +45,7 @@ interface Upcoming {
   readonly references: readonly Reference[];
 }
 
+const ITEM_LISTS = ['pools', 'certificates', 'secrets'] as const;
 const NOTHING: Upcoming = { hosts: [], references: [] };
 
 /** Returns the document with its defaults, or null if it is malformed. What it refers to need not exist. */
@@ -54,17 +56,9 @@ export function shapeOf(document: unknown): Config | null {
 
 export function keepApps(state: ReadonlyState, document: unknown, upcoming = NOTHING): KeptApps {
   const ifApps = appsDigest(state);
-  const unchanged = {
-    document,
-    kept: [],
-    lacking: [],
-    hasSome: false,
-    ifApps,
-    locate: (detail: ErrorDetail) => detail,
-  };
   const config = shapeOf(document);
   // The write reports the errors of a malformed document.
-  if (config === null) return unchanged;
+  if (config === null) return { document, kept: [], lacking: [], hasSome: false, ifApps, locate: (detail) => detail };
   const mentioned = new Set(config.listeners.filter(servesHttp).flatMap(({ routes }) => routes.map(siteOf)));
   const omitted = ({ owns }: AppRow): string[] => namesIn(owns, 'host').filter((host) => !mentioned.has(host));
   const rows = liveApps(state).filter((row) => omitted(row).length > 0);
@@ -91,7 +85,7 @@ export function keepApps(state: ReadonlyState, document: unknown, upcoming = NOT
     ...ofTeams,
     ...upcoming.references,
   ];
-  const added = missingItems(state, config, needed);
+  const missing = missingItems(state, config, needed);
   // The stored order is kept, so that an unchanged document changes nothing.
   const inOrder = (list: ListName, items: readonly unknown[]): unknown[] => {
     const byName = new Map(items.map((item) => [(item as { name: string }).name, item]));
@@ -100,17 +94,11 @@ export function keepApps(state: ReadonlyState, document: unknown, upcoming = NOT
     const names = interleave(new Set(config[list].map(({ name }) => name)), stored);
     return [...new Set([...names, ...byName.keys()])].flatMap((name) => byName.get(name) ?? []);
   };
-  const lists = (['pools', 'certificates', 'secrets'] as const).map((list) => [
+  const lists = ITEM_LISTS.map((list) => [
     list,
-    inOrder(list, [...(given[list] ?? []), ...added[list].values()]),
+    inOrder(list, [...(given[list] ?? []), ...missing.flatMap(({ list: its, item }) => (its === list ? [item] : []))]),
   ]);
-  const shared = Object.entries(added).flatMap(([list, items]) =>
-    [...items.keys()]
-      .filter(
-        (name) => ![state.appClaims, state.scopedItems].some((table) => table.has(`${list.slice(0, -1)}/${name}`)),
-      )
-      .map((name) => `${list}.${name}`),
-  );
+  const shared = missing.filter(({ key }) => !state.appClaims.has(key) && !state.scopedItems.has(key));
   // An HTTPS listener that only apps have used closes with the last of them, although a saved file still has it.
   const isClosed = ({ tls }: Partial<Listener>, at: number): boolean =>
     upcoming === NOTHING &&
@@ -123,13 +111,15 @@ export function keepApps(state: ReadonlyState, document: unknown, upcoming = NOT
   );
   const result = { ...given, listeners, ...Object.fromEntries(lists) };
   const names = rows.map(({ name }) => name);
-  const uploaders = Object.entries(added).flatMap(([list, items]) =>
-    [...items.keys()].flatMap((name) => state.scopedItems.get(`${list.slice(0, -1)}/${name}`)?.[0] ?? []),
-  );
+  const uploaders = missing.flatMap(({ key }) => state.scopedItems.get(key)?.[0] ?? []);
   const lacking = names.length > 0 ? names : [...new Set(uploaders)];
   return {
     ...{ document: result, lacking, ifApps, locate: originalPaths(state, given, result, hosts) },
-    kept: [...names.map((name) => `apps.${name}`), ...placed.kept, ...shared],
+    kept: [
+      ...names.map((name) => `apps.${name}`),
+      ...placed.kept,
+      ...shared.map(({ list, name }) => `${list}.${name}`),
+    ],
     hasSome: [...mentioned].some((host) => state.appClaims.has(keyOf('host', host))),
   };
 }
@@ -253,28 +243,29 @@ function neededCertificates(
 
 /** Returns the stored items that the document lacks, including those that they refer to, in their stored order. */
 function missingItems(state: ReadonlyState, config: Config, needed: readonly Pick<Reference, 'list' | 'name'>[]) {
-  const seen = new Set(
-    (['pools', 'certificates', 'secrets'] as const).flatMap((list) =>
-      config[list].map(({ name }) => `${list}/${name}`),
-    ),
-  );
+  const described = partsByKey(config);
   const missing = new Set<string>();
   const queue = [...needed];
   for (const { list, name } of queue) {
-    if (seen.has(`${list}/${name}`)) continue;
-    seen.add(`${list}/${name}`);
-    missing.add(`${list}/${name}`);
+    const key = `${KIND_OF[list]}/${name}`;
+    if (described.has(key) || missing.has(key)) continue;
+    missing.add(key);
     const [pool, certificate] = [rowsOf(state, 'pools').get(name), state.certificates.get(name)];
     if (list === 'pools' && pool) queue.push(...poolReferences(pool));
     if (list === 'certificates' && certificate) queue.push(...certificateReferences(certificate));
   }
-  const itemsOf = (list: Reference['list']): Map<string, unknown> => {
-    const names = (state.order.get(list) ?? []).filter((name) => missing.has(`${list}/${name}`));
-    return new Map(
-      names.map((name) => [name, omitDefaults(KINDS[list].schema, redactItem(readItem(state, list, name) as object))]),
-    );
-  };
-  return { pools: itemsOf('pools'), certificates: itemsOf('certificates'), secrets: itemsOf('secrets') };
+  return ITEM_LISTS.flatMap((list) =>
+    (state.order.get(list) ?? []).flatMap((name) => {
+      const key = `${KIND_OF[list]}/${name}`;
+      if (!missing.has(key)) return [];
+      return {
+        list,
+        name,
+        key,
+        item: omitDefaults(KINDS[list].schema, redactItem(readItem(state, list, name) as object)),
+      };
+    }),
+  );
 }
 
 /** Returns a function that translates a path in `result` to one in the given document, or to the name of an app. */

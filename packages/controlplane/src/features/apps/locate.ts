@@ -2,7 +2,7 @@
 import type { ErrorDetail } from '@flotilla/shared';
 import { type Route, rulesOf, siteOf } from '@flotilla/shared/apps';
 import type { ReadonlyState } from '../../state-machine/index.ts';
-import { certificatePath, joinPath, poolPath, routePath } from './file-paths.ts';
+import { itemPath, joinPath, routePath } from './file-paths.ts';
 import { keyOf } from './state/rows.ts';
 import type { Target } from './target.ts';
 
@@ -42,7 +42,8 @@ export function locator(targets: readonly Target[], itemAt: ItemAt, other?: (det
     const name = item?.name ?? key;
     if (list === undefined || name === undefined) return other?.(detail) ?? detail;
     const route = item?.routes?.[Number(routeAt)];
-    const target = ownerOf(route ? keyOf('host', siteOf(route)) : `${list.slice(0, -1)}/${name}`);
+    const owned = route ? keyOf('host', siteOf(route)) : `${list.slice(0, -1)}/${name}`;
+    const target = ownerOf(owned);
     const inFile = ({ prefix }: Target, path: string): ErrorDetail => ({ ...detail, path: joinPath(prefix, path) });
     if (target && route)
       return inFile(
@@ -53,8 +54,7 @@ export function locator(targets: readonly Target[], itemAt: ItemAt, other?: (det
           rest,
         ),
       );
-    if (target && list !== 'listeners')
-      return inFile(target, (list === 'pools' ? poolPath : certificatePath)(target.app, name, rest));
+    if (target && list !== 'listeners') return inFile(target, itemPath(target.app, owned, rest));
     if (target && rest !== '.port') return inFile(target, `listener${rest}`);
     if (other !== undefined) return other(detail);
     const user = targets.find(({ origins }) => origins.some(({ listener }) => listener.name === name));

@@ -1,5 +1,5 @@
 /** Checks an app as far as that needs no cluster. All paths are those of its file. */
-import { type Config, type ErrorDetail, FlotillaError, isObject, rewordMessage } from '@flotilla/shared';
+import { type Config, type ErrorDetail, FlotillaError, isObject, KIND_OF, rewordMessage } from '@flotilla/shared';
 import {
   type App,
   AppSchema,
@@ -20,14 +20,8 @@ import {
 } from '@flotilla/shared/schema';
 import { canonicalize } from '@flotilla/shared/yaml';
 import { ALL_KEPT, findContentErrors, KEPT_PLACEHOLDER } from '../configuration/index.ts';
-import { certificatePath, joinPath, poolPath, routePath } from './file-paths.ts';
-import {
-  certificateReferences,
-  listenerReferences,
-  poolReferences,
-  type Reference,
-  routeReferences,
-} from './references.ts';
+import { itemPath, routePath, within } from './file-paths.ts';
+import { type Reference, referencesIn } from './references.ts';
 
 export interface ParsedApp {
   readonly app: App;
@@ -63,10 +57,6 @@ export function parseApp(given: unknown): Validated<ParsedApp> {
   if (!validated.ok || content.length > 0) return { ok: false, errors: distinct([...content, ...others]) };
   return checkRelations(validated.value);
 }
-
-export const within =
-  (prefix: string) =>
-  <T extends { readonly path: string }>(detail: T): T => ({ ...detail, path: joinPath(prefix, detail.path) });
 
 /** Validates the app as a configuration of its own, in which placeholders stand for what the cluster provides. */
 function checkRelations(app: App): Validated<ParsedApp> {
@@ -122,20 +112,6 @@ function documentOf(app: App): object {
   };
 }
 
-function referencesIn({ listeners, pools, certificates }: Config): Reference[] {
-  return [
-    ...listeners.flatMap((listener) => [
-      ...listenerReferences(listener).map(within('listeners[0]')),
-      ...(listener.tls?.certificates ?? []).map(
-        (name, at): Reference => ({ list: 'certificates', name, path: `listeners[0].tls.certificates[${at}]` }),
-      ),
-      ...listener.routes.flatMap((route, at) => routeReferences(route).map(within(`listeners[0].routes[${at}]`))),
-    ]),
-    ...pools.flatMap((pool, at) => poolReferences(pool).map(within(`pools[${at}]`))),
-    ...certificates.flatMap((item, at) => certificateReferences(item).map(within(`certificates[${at}]`))),
-  ];
-}
-
 function withPlaceholders(config: Config, references: readonly Reference[]): Config {
   if (references.length === 0) return config;
   const named = (wanted: Reference['list'], fields: object) =>
@@ -164,7 +140,7 @@ function filePath(app: App, own: Config, path: string): string | null {
   if (list === 'listeners') return routeAt === undefined ? `listener${rest}` : routePath(app, Number(routeAt), rest);
   if (list !== 'pools' && list !== 'certificates') return list === undefined ? '' : null;
   const name = own[list][Number(at)]?.name;
-  return name === undefined ? null : (list === 'pools' ? poolPath : certificatePath)(app, name, rest);
+  return name === undefined ? null : itemPath(app, `${KIND_OF[list]}/${name}`, rest);
 }
 
 /** A server certificate with the wrong names would otherwise be replaced by an ordered one, or by plain HTTP. */

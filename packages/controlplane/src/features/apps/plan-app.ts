@@ -10,7 +10,7 @@ import { currentListeners, refuseUnpublished, withHttpPort } from './default-por
 import { mergeSites, undoneEdits } from './edits.ts';
 import { changedCertificate, type Keeping, withStates } from './keep-current.ts';
 import { isClosed, type MaintenanceFilter, splitMaintenance, withMaintenance } from './maintenance.ts';
-import { within } from './parse.ts';
+import { within } from './file-paths.ts';
 import { placeApp, servesOthers } from './place.ts';
 import {
   byOrigin,

@@ -1,8 +1,9 @@
 /** Lists the pools, certificates and secrets that the items of a configuration refer to. */
-import type { CertificateConfig, StoredListener } from '@flotilla/shared';
+import type { CertificateConfig, Config, StoredListener } from '@flotilla/shared';
 import { namesUsedBy, secretsOfPool } from '@flotilla/shared/schema';
 import type { PoolRow } from '../../state/rows.ts';
 import type { StoredRoute } from '../configuration/state/index.ts';
+import { within } from './file-paths.ts';
 
 export interface Reference {
   readonly list: 'pools' | 'certificates' | 'secrets';
@@ -49,3 +50,20 @@ export const certificateReferences = ({ acme }: Pick<CertificateConfig, 'acme'>)
   ...to('certificates', acme?.ca, 'acme.ca'),
   ...to('secrets', acme?.eab?.secret, 'acme.eab.secret'),
 ];
+
+/** The paths are relative to the configuration. */
+export function referencesIn({ listeners, pools, certificates }: Config): Reference[] {
+  return [
+    ...listeners.flatMap((listener, at) =>
+      [
+        ...listenerReferences(listener),
+        ...(listener.tls?.certificates ?? []).flatMap((name, index) =>
+          to('certificates', name, `tls.certificates[${index}]`),
+        ),
+        ...listener.routes.flatMap((route, index) => routeReferences(route).map(within(`routes[${index}]`))),
+      ].map(within(`listeners[${at}]`)),
+    ),
+    ...pools.flatMap((pool, at) => poolReferences(pool).map(within(`pools[${at}]`))),
+    ...certificates.flatMap((item, at) => certificateReferences(item).map(within(`certificates[${at}]`))),
+  ];
+}

@@ -8,8 +8,8 @@ import { type Delta, rowsOf, servedCertificate, readSettings, steeringOf } from 
 import { type Batch, refuseConflicts } from './batch.ts';
 import { positionOn, serverNames, wildcardOf } from './certificate-choice.ts';
 import { unpublishedWarnings } from './client-ports.ts';
-import { certificatePath, joinPath, poolPath } from './file-paths.ts';
-import { distinct, invalidApps, within } from './parse.ts';
+import { certificatePath, itemPath, joinPath, within } from './file-paths.ts';
+import { distinct, invalidApps } from './parse.ts';
 import { originName } from './site.ts';
 import { keyOf, type KeyKind } from './state/rows.ts';
 import type { Target, TargetOrigin, Wish } from './target.ts';
@@ -24,15 +24,9 @@ export function checkNames(batch: Batch, wishes: readonly Wish[], targets: reado
   const conflicts: ErrorDetail[] = [];
   for (const { app, prefix, owns } of targets)
     for (const key of owns ?? []) {
-      const [owner, [kind, name = '']] = [owners.getOrInsert(key, app.app), key.split('/')];
-      const path =
-        kind === 'pool'
-          ? poolPath(app, name, '.name')
-          : kind === 'certificate'
-            ? certificatePath(app, name, '.name')
-            : 'hosts';
-      if (owner !== app.app)
-        conflicts.push({ path: joinPath(prefix, path), message: `${kind} ${name} belongs to app ${owner}` });
+      const owner = owners.getOrInsert(key, app.app);
+      const path = joinPath(prefix, itemPath(app, key, '.name'));
+      if (owner !== app.app) conflicts.push({ path, message: `${key.replace('/', ' ')} belongs to app ${owner}` });
     }
   const ownerOf: OwnerOf = (key) => owners.get(key) ?? batch.outsideOwner(key);
   const missing: ErrorDetail[] = [];
@@ -193,11 +187,11 @@ function routesAhead({ batch, delta, after }: Review): Map<string, string> {
 
 function hostWarnings(
   review: Review,
-  { app, previous, owns, origins }: Target,
+  { app, previous, origins }: Target,
   ahead: ReadonlyMap<string, string>,
 ): ErrorDetail[] {
   const { batch, ownerOf } = review;
-  return (owns === null ? [] : app.hosts).flatMap((host, at) => {
+  return app.hosts.flatMap((host, at) => {
     const isNew = previous?.owns.includes(keyOf('host', host)) !== true;
     const wider = widerHosts(host).find((item) => ownerOf(keyOf('host', item)) !== undefined);
     const owner = wider !== undefined ? ownerOf(keyOf('host', wider)) : undefined;

@@ -7,7 +7,7 @@ import { matchesAny, outOfScope, SCOPE_LIMITS } from '../tokens/index.ts';
 import type { Effect } from './effects.ts';
 import { Holdings } from './holdings.ts';
 import { mayMatch } from './host-views.ts';
-import { within } from './parse.ts';
+import { within } from './file-paths.ts';
 import type { Proposal } from './proposal.ts';
 import { routeReferences } from './references.ts';
 import { scopeErrors } from './scope-file.ts';

@@ -15,7 +15,7 @@ import { ownerOf, rowsOf, type StoredRoute } from '../configuration/state/index.
 import { isDefaultPool } from '../providers/state/index.ts';
 import type { Batch } from './batch.ts';
 import { positionOn, serverNames } from './certificate-choice.ts';
-import { certificatePath, poolPath } from './file-paths.ts';
+import { itemPath } from './file-paths.ts';
 import { HostViews, ipsOf, listenerAt, listenersOn } from './host-views.ts';
 import { isBypassed } from './losses.ts';
 import { poolReferences, routeReferences } from './references.ts';
@@ -155,13 +155,9 @@ export function checkClaims(
 ): Claims {
   const { state, uses } = batch;
   const [conflicts, takesOver]: [ErrorDetail[], string[]] = [[], []];
-  const check = (
-    kind: KeyKind,
-    name: string,
-    path: string,
-    inspect: () => { isEqual: boolean; users: readonly string[] } | null,
-  ) => {
+  const check = (kind: KeyKind, name: string, inspect: () => { isEqual: boolean; users: readonly string[] } | null) => {
     const key = keyOf(kind, name);
+    const path = kind === 'listener' ? kind : itemPath(app, key, '.name');
     const refuse = (reason: string): void =>
       void conflicts.push({ path, message: `${kind} ${name} ${reason}; use another name` });
     const [owner, provider] = [batch.outsideOwner(key), ownerOf(state, { kind, name })];
@@ -177,14 +173,14 @@ export function checkClaims(
     if (found?.isEqual === false && !replaced.includes(key)) takesOver.push(`${kind} ${name}`);
   };
   for (const [name, pool] of Object.entries(site.pools))
-    check('pool', name, poolPath(app, name, '.name'), () => {
+    check('pool', name, () => {
       const stored = readPool(state, name);
       return stored
         ? { isEqual: isSame(poolWithoutStates(stored), poolWithoutStates(pool)), users: uses.ofPool(name) }
         : null;
     });
   for (const { name, certPem = '' } of app.certificates ?? [])
-    check('certificate', name, certificatePath(app, name, '.name'), () => {
+    check('certificate', name, () => {
       const stored = rowsOf(state, 'certificates').get(name);
       const isEqual = stored?.certPem === certPem && isSame(stored.acme, entryOf(site.certificates, name)?.acme);
       return stored
@@ -192,6 +188,6 @@ export function checkClaims(
         : null;
     });
   for (const name of namesIn(keys, 'listener'))
-    check('listener', name, 'listener', () => (state.listeners.has(name) ? { isEqual: false, users: [] } : null));
+    check('listener', name, () => (state.listeners.has(name) ? { isEqual: false, users: [] } : null));
   return { conflicts, takesOver };
 }

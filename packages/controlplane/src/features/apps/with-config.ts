@@ -10,7 +10,7 @@ import { refuseConflicts } from './batch.ts';
 import { keepApps, originalPaths } from './keep-apps.ts';
 import { previewDelta } from './leftovers.ts';
 import { itemsOfDocument, locator } from './locate.ts';
-import { within } from './parse.ts';
+import { within } from './file-paths.ts';
 import { type Proposal, proposeApps } from './proposal.ts';
 import { readRoutes } from './site.ts';
 import { keyOf, liveApp, liveApps, namesIn } from './state/rows.ts';
