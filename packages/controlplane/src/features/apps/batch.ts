@@ -9,11 +9,15 @@ import type { AppRow } from './state/tables.ts';
 import type { Options, Wish } from './target.ts';
 import { Uses } from './uses.ts';
 
-export function refuseConflicts(details: readonly ErrorDetail[]): void {
+export function refuseConflicts(
+  details: readonly ErrorDetail[],
+  message = 'the app would affect other sites',
+  hint = 'Correct what is listed in details.',
+): void {
   if (details.length === 0) return;
-  throw new FlotillaError('CONFLICT', 'the app would affect other sites; nothing was changed', {
+  throw new FlotillaError('CONFLICT', `${message}; nothing was changed`, {
     details: details.slice(0, ERRORS_MAX_COUNT),
-    hint: 'Correct what is listed in details.',
+    hint,
   });
 }
 

@@ -1,10 +1,10 @@
 /** Refuses a write by which an app that it does not name would lose something. Every write of the configuration passes here. */
-import { type AffectedApp, FlotillaError, isObject } from '@flotilla/shared';
+import { type AffectedApp, isObject } from '@flotilla/shared';
 import { siteOf } from '@flotilla/shared/apps';
-import { ERRORS_MAX_COUNT } from '@flotilla/shared/schema';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import type { Intention } from '../configuration/index.ts';
 import { type ConfigCommand, type DeltaRows, planConfigCommand, routesWithKey } from '../configuration/state/index.ts';
+import { refuseConflicts } from './batch.ts';
 import { type Effect, effectsOf } from './effects.ts';
 import type { Proposal } from './proposal.ts';
 import { keyOf, namesIn } from './state/rows.ts';
@@ -64,12 +64,9 @@ const isSameSite = ({ app, previous }: Target): boolean =>
 
 export function refuseAffected(affected: readonly AffectedApp[]): void {
   const open = affected.filter(({ needsDecision }) => needsDecision);
-  if (open.length === 0) return;
   const details = open.flatMap(({ name, effects }) => effects.map((message) => ({ path: `app ${name}`, message })));
   const apps = open.length === 1 ? `app ${open[0]?.name}` : `${open.length} apps`;
   const list = affected.length > HINTED_MAX_COUNT ? '*' : affected.map(({ name }) => name).join(',');
-  throw new FlotillaError('CONFLICT', `this would change ${apps} as follows; nothing was changed`, {
-    details: details.slice(0, ERRORS_MAX_COUNT),
-    hint: `Make the change in the file of the app. If it is meant as it is, add ?changeApps=${list}`,
-  });
+  const hint = `Make the change in the file of the app. If it is meant as it is, add ?changeApps=${list}`;
+  refuseConflicts(details, `this would change ${apps} as follows`, hint);
 }

@@ -1,9 +1,9 @@
 /** Handles the requests that change apps. It is loaded with the first one. */
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import { type ErrorDetail, FlotillaError, isObject } from '@flotilla/shared';
 import type { App } from '@flotilla/shared/apps';
 import { validateConfig } from '@flotilla/shared/schema';
 import { mayConfigure } from '../../api/exchange.ts';
+import { slicer } from '../../node/slicer.ts';
 import { type Sealing, sealDraft } from '../../secrets/seal-draft.ts';
 import {
   canonicalConfig,
@@ -12,7 +12,6 @@ import {
   refuseDoubts,
   secretReader,
 } from '../configuration/index.ts';
-import type { NodePorts } from './client-ports.ts';
 import { isUnchangedFor, outdatedCopies } from './cluster-file.ts';
 import { joinPath, within } from './file-paths.ts';
 import { maintenanceFilter, type MaintenancePage } from './maintenance.ts';
@@ -23,16 +22,9 @@ import { type AppParameters, type AppResult, type Exchange, submitApps } from '.
 import type { Options, Wish } from './target.ts';
 import { inConfigPaths, proposeWithConfig } from './with-config.ts';
 
-export interface AppExchange extends Exchange {
-  readonly node: NodePorts;
-}
-
-/** How long the parsing of many apps may keep the control thread from other work. */
-const SLICE_MS = 20;
-
 const nameOf = ({ request }: Exchange): string => (request.params as { name: string }).name;
 
-function optionsOf({ context, request, node }: AppExchange): Options {
+function optionsOf({ context, request, node }: Exchange): Options {
   const { edits, exact = false } = request.query as AppParameters;
   return { ...(edits && { edits }), exact, node, nowMs: Date.now(), readSecret: secretReader(context.sealing.keyring) };
 }
@@ -46,7 +38,7 @@ async function parseWishes(
   items: readonly (readonly [prefix: string, value: unknown])[],
 ): Promise<Wish[]> {
   const [wishes, errors]: [Wish[], ErrorDetail[]] = [[], []];
-  let sliceEndMs = performance.now() + SLICE_MS;
+  const pause = slicer();
   for (const [prefix, value] of items) {
     const parsed = parseApp(value);
     try {
@@ -62,9 +54,7 @@ async function parseWishes(
       if (!(error instanceof FlotillaError)) throw error;
       errors.push(...error.details.map(within(prefix)));
     }
-    if (performance.now() < sliceEndMs) continue;
-    await nextTurn();
-    sliceEndMs = performance.now() + SLICE_MS;
+    await pause();
   }
   if (errors.length > 0) throw invalidApps(errors);
   const scope = request.caller?.scope;
@@ -72,7 +62,7 @@ async function parseWishes(
   return wishes;
 }
 
-export async function putApp(exchange: AppExchange): Promise<AppResult> {
+export async function putApp(exchange: Exchange): Promise<AppResult> {
   const [name, { body }] = [nameOf(exchange), exchange.request];
   if (isObject(body) && (body['app'] ?? name) !== name)
     throw invalidApps([{ path: 'app', message: `must be "${name}", the name in the URL, or be omitted` }]);
@@ -83,7 +73,7 @@ export async function putApp(exchange: AppExchange): Promise<AppResult> {
   });
 }
 
-export async function postApps(exchange: AppExchange): Promise<AppResult> {
+export async function postApps(exchange: Exchange): Promise<AppResult> {
   const { context, request } = exchange;
   const { apps, config } = request.body as { apps: readonly unknown[]; config?: object };
   const { keep, base } = request.query as { keep?: string; base?: number };
@@ -108,13 +98,13 @@ export async function postApps(exchange: AppExchange): Promise<AppResult> {
   });
 }
 
-export const deleteApp = (exchange: AppExchange): Promise<AppResult> =>
+export const deleteApp = (exchange: Exchange): Promise<AppResult> =>
   submitApps(exchange, {
     usesDefaultGuard: true,
     propose: (state) => proposeDeletion(state, nameOf(exchange), exchange.node),
   });
 
-export function rollBackApp(exchange: AppExchange): Promise<AppResult> {
+export function rollBackApp(exchange: Exchange): Promise<AppResult> {
   const { revision } = (exchange.request.body ?? {}) as { revision?: number };
   return submitApps(exchange, {
     usesDefaultGuard: false,
@@ -122,7 +112,7 @@ export function rollBackApp(exchange: AppExchange): Promise<AppResult> {
   });
 }
 
-export function setMaintenance(exchange: AppExchange): Promise<AppResult> {
+export function setMaintenance(exchange: Exchange): Promise<AppResult> {
   const { request, node } = exchange;
   const filter = request.method === 'DELETE' ? null : checkedFilter((request.body ?? {}) as MaintenancePage);
   // A page can run scripts under the name of the site, which is more than an operator may do otherwise.

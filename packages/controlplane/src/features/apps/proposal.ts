@@ -1,6 +1,5 @@
 /** Computes a change of apps from the state: the content of its command, and what the response reports. */
-import { type AppOutcome, type ErrorDetail, FlotillaError, isSame, rewordMessage } from '@flotilla/shared';
-import { ERRORS_MAX_COUNT } from '@flotilla/shared/schema';
+import { type AppOutcome, type ErrorDetail, isSame, rewordMessage } from '@flotilla/shared';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import { changedNames, type Delta } from '../configuration/state/index.ts';
 import { isDefaultPool } from '../providers/state/index.ts';
@@ -20,7 +19,7 @@ import type { AppRecord } from './state/commands.ts';
 import { currentVersion, liveApp, namesIn } from './state/rows.ts';
 import { hostConflicts } from './takeover.ts';
 import type { Options, Target, Wish } from './target.ts';
-import { appOf, existingApp, versionOfApps, versionToRestore } from './versions.ts';
+import { appOf, existingApp, versionToRestore } from './versions.ts';
 
 export interface Proposal {
   readonly targets: readonly Target[];
@@ -28,9 +27,9 @@ export interface Proposal {
   readonly delta: Delta;
   /** Replaces the whole configuration, in place of `delta`. */
   readonly document?: object;
+  /** Translates paths in `document` to those of the request. */
+  readonly locate?: (detail: ErrorDetail) => ErrorDetail;
   readonly summary: string;
-  /** Computes the precondition `ifVersion`. */
-  readonly version: () => string;
   readonly apps: readonly AppOutcome[];
   readonly kept: readonly string[];
   /** Their paths are those of the request. */
@@ -132,12 +131,6 @@ function proposalOf(state: ReadonlyState, routes: LiveRoutes, targets: readonly 
   return {
     ...{ targets, records, apps, delta: { ...written.delta, ...removals }, kept: targets.flatMap(keptOf) },
     summary: changedNames('app', { added: named('created'), changed: named('changed'), removed: named('deleted') }),
-    version: () =>
-      versionOfApps(
-        state,
-        routes,
-        targets.map(({ app }) => app),
-      ),
     warnings: [
       ...targets.flatMap((target) => ownWarnings(state, target).map(rewordMessage).map(within(target.prefix))),
       ...warnings,
@@ -160,11 +153,7 @@ export function refuseUndecided(
     const details = targets.flatMap((target) =>
       find(target).map((text) => ({ path: joinPath(target.prefix, 'app'), message: text })),
     );
-    if (details.length > 0)
-      throw new FlotillaError('CONFLICT', `${message}; nothing was changed`, {
-        details: details.slice(0, ERRORS_MAX_COUNT),
-        hint,
-      });
+    refuseConflicts(details, message, hint);
   };
   if (decided.takeOver !== true)
     refuse('the app would replace what belongs to no app', 'To take it over, add ?takeOver=true.', ({ takesOver }) =>

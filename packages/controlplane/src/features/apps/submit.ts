@@ -26,13 +26,14 @@ import {
   needLevel,
 } from '../configuration/index.ts';
 import { type DeltaRows, EMPTY_DELTA, planDeltaRows } from '../configuration/state/index.ts';
+import type { NodePorts } from './client-ports.ts';
 import { affectedBy, effectsOfProposal, refuseAffected } from './gate.ts';
 import { itemsOfDocument, itemsOfState, locator } from './locate.ts';
 import { distinct } from './parse.ts';
 import { type Proposal, refuseUndecided } from './proposal.ts';
 import { checkProposal, keepingListeners } from './scope.ts';
 import { basisOf } from './state/basis.ts';
-import type { DocumentProposal } from './with-config.ts';
+import { versionOfApps } from './versions.ts';
 
 export interface AppParameters extends WriteParameters, GuardParameters {
   readonly ifVersion?: string;
@@ -46,10 +47,11 @@ export interface Exchange {
   readonly context: ConfigContext;
   readonly request: FastifyRequest;
   readonly reply: FastifyReply;
+  readonly node: NodePorts;
 }
 
 export interface Operation {
-  readonly propose: (state: ReadonlyState) => Proposal | DocumentProposal;
+  readonly propose: (state: ReadonlyState) => Proposal;
   /** False if the operator has already judged the change, so that the default guard must not undo it. */
   readonly usesDefaultGuard: boolean;
   /** Whether only apps have changed since the revision in `If-Match`. It is asked if `ifVersion` covers the given ones. */
@@ -100,7 +102,8 @@ export async function submitApps(exchange: Exchange, operation: Operation): Prom
     const scope = request.caller?.scope;
     const proposal = scope === undefined ? propose(state) : keepingListeners(state, propose(state));
     const { records, delta, summary, apps, kept, restores, returnsTo } = proposal;
-    const version = query.dryRun === true || query.ifVersion !== undefined ? proposal.version() : '';
+    const version =
+      query.dryRun === true || query.ifVersion !== undefined ? versionOfApps(state, proposal.targets) : '';
     if ((query.ifVersion ?? version) !== version)
       throw new FlotillaError('VERSION_MISMATCH', 'the app has changed', {
         hint: 'Nothing was changed. Get it again, repeat your change, and send its version as ifVersion.',
@@ -177,14 +180,10 @@ function fingerprint({ method, url, query, body }: FastifyRequest): string {
     .digest('hex');
 }
 
-function examine(
-  { context, request }: Exchange,
-  proposal: Proposal | DocumentProposal,
-  rows: DeltaRows,
-): Promise<Examined> {
+function examine({ context, request }: Exchange, proposal: Proposal, rows: DeltaRows): Promise<Examined> {
   const reworded = (locate: (detail: ErrorDetail) => ErrorDetail) => (detail: ErrorDetail) =>
     locate(rewordMessage(detail));
-  if ('locate' in proposal) return examineDocument(context, request, proposal.document, reworded(proposal.locate));
+  if (proposal.locate) return examineDocument(context, request, proposal.document, reworded(proposal.locate));
   const { targets, delta } = proposal;
   return examineDelta(
     context,

@@ -7,7 +7,16 @@ import { omitDefaults } from '@flotilla/shared/yaml';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import { byCodeUnit } from '../../state/table.ts';
 import { type MaintenanceFilter, splitMaintenance } from './maintenance.ts';
-import { byOrigin, expandedSite, type LiveRoutes, type Origin, readSite, type Site, withoutStates } from './site.ts';
+import {
+  byOrigin,
+  expandedSite,
+  type LiveRoutes,
+  type Origin,
+  readRoutes,
+  readSite,
+  type Site,
+  withoutStates,
+} from './site.ts';
 import { appliedVersion, currentVersion, keyOf, liveApp, namesIn } from './state/rows.ts';
 import type { AppRow, VersionContent, VersionRow } from './state/tables.ts';
 
@@ -93,21 +102,24 @@ const sorted = (hosts: Site['hosts']) => Object.entries(hosts).toSorted(([a], [b
  * Returns the precondition `ifVersion` for some apps, each with the hosts that it is to have. It covers what a write would
  * replace, but not the states of backends, which a write keeps.
  */
-export function versionOfApps(
-  state: ReadonlyState,
-  routes: LiveRoutes,
-  apps: readonly Pick<App, 'app' | 'hosts' | 'renamedFrom'>[],
-): string {
+export function versionOfApps(state: ReadonlyState, apps: readonly { readonly app: App }[]): string {
   const hash = createHash('sha256');
-  for (const { app, hosts, renamedFrom } of apps) {
-    const row = liveApp(state, app) ?? liveApp(state, renamedFrom ?? '');
+  const rows = apps.map(({ app }) => liveApp(state, app.app) ?? liveApp(state, app.renamedFrom ?? ''));
+  const hosts = apps.map(({ app }, at) => new Set([...namesIn(rows[at]?.owns ?? [], 'host'), ...app.hosts]));
+  const routes = readRoutes(state, new Set(hosts.flatMap((own) => [...own])));
+  for (const [at, row] of rows.entries()) {
     // The leader removes an interim certificate at any time, which must not fail a write.
     const owns = row?.owns.filter((key) => !interimsOf(row).includes(key)) ?? [];
-    const all = [...new Set([...namesIn(owns, 'host'), ...hosts])].toSorted();
+    const all = [...(hosts[at] ?? [])].toSorted();
     const site = withoutStates(readSite(state, byOrigin(all.flatMap((host) => routes.get(host) ?? [])), owns));
     const pems = namesIn(owns, 'certificate').map((name) => state.certificates.get(name)?.certPem);
     hash.update(
-      JSON.stringify([app, row && currentVersion(row).revision, { ...site, hosts: sorted(site.hosts) }, pems]),
+      JSON.stringify([
+        apps[at]?.app.app,
+        row && currentVersion(row).revision,
+        { ...site, hosts: sorted(site.hosts) },
+        pems,
+      ]),
     );
   }
   return hash.digest('hex').slice(0, 32);

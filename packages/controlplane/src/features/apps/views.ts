@@ -1,6 +1,6 @@
 /** Describes apps for the API. Everything but their versions is derived from the live resources. */
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import { type AppDetail, type AppSummary, isInService } from '@flotilla/shared';
+import { slicer } from '../../node/slicer.ts';
 import { backendKey, type ReadonlyState } from '../../state-machine/index.ts';
 import { byCodeUnit } from '../../state/table.ts';
 import { backendIds } from '../configuration/state/index.ts';
@@ -14,9 +14,6 @@ import { type LiveRoutes, readRoutes, withoutStates } from './site.ts';
 import { currentVersion, keyOf, liveApps, namesIn } from './state/rows.ts';
 import type { AppRow } from './state/tables.ts';
 import { appOf, existingApp, readLiveApp, versionOfApps } from './versions.ts';
-
-/** How long a list of apps may keep the control thread from other work. */
-const SLICE_MS = 20;
 
 /** Comparing an app with its resources takes most of the time of a list, and rows are immutable. */
 const comparisons = new WeakMap<AppRow, { readonly inputs: readonly unknown[]; readonly isEdited: boolean }>();
@@ -94,12 +91,10 @@ export async function listApps(state: ReadonlyState, node: NodePorts): Promise<A
   const routes = readRoutes(state, new Set(rows.flatMap(({ owns }) => namesIn(owns, 'host'))));
   const surroundings = { routes, node, deployments: currentDeployments(state) };
   const items: AppSummary[] = [];
-  let sliceEndMs = performance.now() + SLICE_MS;
+  const pause = slicer();
   for (const row of rows) {
     items.push(summaryOf(state, row, surroundings));
-    if (performance.now() < sliceEndMs) continue;
-    await nextTurn();
-    sliceEndMs = performance.now() + SLICE_MS;
+    await pause();
   }
   return items;
 }
@@ -114,6 +109,6 @@ export function describeApp(state: ReadonlyState, name: string, node: NodePorts)
     app: { ...app },
     edits: liveEdits(state, routes, row),
     versions: accepted.map(({ revision, at, author }) => ({ revision, at, author })),
-    version: versionOfApps(state, routes, [app]),
+    version: versionOfApps(state, [{ app }]),
   };
 }

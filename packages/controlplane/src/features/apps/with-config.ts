@@ -12,15 +12,8 @@ import { previewDelta } from './leftovers.ts';
 import { itemsOfDocument, locator } from './locate.ts';
 import { within } from './file-paths.ts';
 import { type Proposal, proposeApps } from './proposal.ts';
-import { readRoutes } from './site.ts';
 import { keyOf, liveApp, liveApps, namesIn } from './state/rows.ts';
 import type { Options, Wish } from './target.ts';
-import { versionOfApps } from './versions.ts';
-
-export interface DocumentProposal extends Proposal {
-  /** Translates paths in `document` to those of the request. */
-  readonly locate: (detail: ErrorDetail) => ErrorDetail;
-}
 
 const inConfig = within('config');
 
@@ -51,7 +44,7 @@ export function proposeWithConfig(
   wishes: readonly Wish[],
   config: object,
   options: Options,
-): DocumentProposal {
+): Proposal {
   const content = findContentErrors({ kind: 'document', value: config });
   if (content.length > 0) throw invalidDocument(content);
   const hosts = new Map(
@@ -66,7 +59,6 @@ export function proposeWithConfig(
   const kept = inConfigPaths(() => keepApps(state, config, { hosts: newHosts, references }));
   const base = stateAfter(state, planDocument(state, shape(kept.document, keptValues(state))));
   const proposal = proposeApps(base, wishes, options);
-  const { after } = previewDelta(base, proposal.delta);
   const removed = new Set(
     Object.entries(proposal.delta.removed).flatMap(([list, names]) => names.map((name) => `${list}.${name}`)),
   );
@@ -79,7 +71,7 @@ export function proposeWithConfig(
     ...proposal.delta,
     removed: { listeners: spared('listeners'), pools: spared('pools'), certificates: spared('certificates') },
   };
-  const result = removed.size === 0 ? after : previewDelta(base, delta).after;
+  const result = previewDelta(base, delta).after;
   const certificates = readList(result, 'certificates').map((item) =>
     item.keyPem !== '' && item.keyPem === state.certificates.get(item.name)?.keyPem
       ? { ...item, keyPem: KEPT_KEY }
@@ -102,12 +94,6 @@ export function proposeWithConfig(
   return {
     ...{ ...proposal, document, delta: { ...delta, listeners: [], pools: [], certificates: [] } },
     kept: [...proposal.kept, ...kept.kept.filter((path) => !names.has(path) && !removed.has(path))],
-    version: () =>
-      versionOfApps(
-        state,
-        readRoutes(state, new Set(hosts.keys())),
-        wishes.map(({ app }) => app),
-      ),
     locate: locator(proposal.targets, itemsOfDocument(document), (detail) => inConfig(original(detail))),
   };
 }

@@ -3,10 +3,10 @@
  * takes about a millisecond, so the results are cached, and the work is done in slices.
  */
 import { createHash, hash, type X509Certificate } from 'node:crypto';
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { CertificateStatus } from '@flotilla/shared';
 import { certificatesOf, missingIssuer } from '@flotilla/shared/runtime';
 import { CERTIFICATE_SLICE_MS } from '../../limits.ts';
+import { slicer } from '../../node/slicer.ts';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import { acmeViewOf } from '../acme/index.ts';
 import { certificateId } from '../acme/state/index.ts';
@@ -65,16 +65,6 @@ function usersByName(state: ReadonlyState): Map<string, User[]> {
   return users;
 }
 
-/** Returns a function that lets other work run once the current slice is used up. */
-function slicer(): () => Promise<void> {
-  let endMs = performance.now() + CERTIFICATE_SLICE_MS;
-  return async () => {
-    if (performance.now() < endMs) return;
-    await nextTurn();
-    endMs = performance.now() + CERTIFICATE_SLICE_MS;
-  };
-}
-
 function authoritiesOf(state: ReadonlyState, pause: () => Promise<void>): Authorities {
   const bundles = [...state.certificates.entries()].flatMap(([, row]) => (row.keyPem === '' ? row.certPem : []));
   const parse = async (): Promise<X509Certificate[]> => {
@@ -114,7 +104,7 @@ export class StatusList {
 
   /** The state may change between two slices. Its digests then differ, so the next request gets a new list. */
   async #build(state: ReadonlyState): Promise<Serialized> {
-    const pause = slicer();
+    const pause = slicer(CERTIFICATE_SLICE_MS);
     const users = usersByName(state);
     const authorities = authoritiesOf(state, pause);
     const digest = createHash('sha1');
