@@ -18,8 +18,6 @@ export function serverNames(row: StoredCertificate | undefined): readonly string
   );
 }
 
-export { wildcardOf };
-
 /** Returns the index of a certificate in the listener's `tls.certificates`, or -1 if it is not listed. */
 export function positionOn({ tls }: StoredListener, name: string): number {
   if (tls === null) return -1;

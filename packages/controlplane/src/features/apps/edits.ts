@@ -72,9 +72,7 @@ export function undoneEdits(applied: Site, live: Site, wanted: Site): ConfigChan
 export function mergeSites(applied: Site, live: Site, wanted: Site, hasNewFilters: boolean): Merged<Site> {
   const { value, conflicts } = merge(applied, live, wanted);
   const ofRoutes = Object.keys(value.hosts).filter((origin) => {
-    const [theirs, yours, merged] = [live, wanted, value].map(
-      ({ hosts }) => itemsByKey('routes', entryOf(hosts, origin)?.routes ?? []) as ReadonlyMap<string, StoredRoute>,
-    ) as [Routes, Routes, Routes];
+    const [theirs, yours, merged] = [routesAt(live, origin), routesAt(wanted, origin), routesAt(value, origin)];
     // The filters of an app must hold for all of its requests, and a route that an edit has added would lack the new ones.
     if (hasNewFilters && [...merged.keys()].some((key) => !yours.has(key))) return true;
     const [isHidden, ...wasHidden] = [merged, theirs, yours].map(hiddenKeys);
@@ -84,6 +82,9 @@ export function mergeSites(applied: Site, live: Site, wanted: Site, hasNewFilter
 }
 
 type Routes = ReadonlyMap<string, StoredRoute>;
+
+export const routesAt = ({ hosts }: Site, origin: string) =>
+  itemsByKey('routes', entryOf(hosts, origin)?.routes ?? []) as Routes;
 
 function hiddenKeys(routes: Routes): Set<string> {
   const list = [...routes];

@@ -3,7 +3,7 @@
  * logins and rules. It reads only the hosts that the change can concern, so its cost hardly depends on the other apps.
  */
 import { isSame, spliceBetween, type StoredListener } from '@flotilla/shared';
-import { servesHttp, widerHosts } from '@flotilla/shared/apps';
+import { servesHttp, widerHosts, wildcardOf } from '@flotilla/shared/apps';
 import { certificateFacts } from '@flotilla/shared/runtime';
 import { virtualIp } from '@flotilla/shared/schema';
 import type { ReadonlyState } from '../../state-machine/index.ts';
@@ -14,7 +14,7 @@ import {
   type StoredRoute,
   virtualAddressesOf,
 } from '../configuration/state/index.ts';
-import { CertificateChoice, serverNames, wildcardOf } from './certificate-choice.ts';
+import { CertificateChoice, serverNames } from './certificate-choice.ts';
 import { HostViews, listenerAt, listenersOn, OTHER_ADDRESSES, serverOf } from './host-views.ts';
 import { LOSSES, type Visit } from './losses.ts';
 import { listenerReferences, poolReferences, type Reference, routeReferences } from './references.ts';

@@ -17,13 +17,14 @@ import {
   type Route,
   servesHttp,
   siteOf,
+  wildcardOf,
 } from '@flotilla/shared/apps';
 import { ListenerSchema, NEWEST_LEVEL, RouteSchema, validateConfig } from '@flotilla/shared/schema';
 import { omitDefaults } from '@flotilla/shared/yaml';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import { ALL_KEPT, type KeptApps } from '../configuration/index.ts';
 import { KINDS, readItem, redactItem, rowsOf } from '../configuration/state/index.ts';
-import { CertificateChoice, positionOn, serverNames, wildcardOf } from './certificate-choice.ts';
+import { CertificateChoice, positionOn, serverNames } from './certificate-choice.ts';
 import {
   certificateReferences,
   listenerReferences,

@@ -2,9 +2,10 @@
  * An app is in maintenance if its routes begin with a `maintenance` filter that its file does not have. Nothing else records
  * that, so it follows rollbacks and cannot differ from what clients get.
  */
-import { isSame, itemsByKey } from '@flotilla/shared';
+import { isSame } from '@flotilla/shared';
 import type { StoredRoute } from '../configuration/state/index.ts';
-import { entryOf, mapValues, type Site, storedRoute } from './site.ts';
+import { routesAt } from './edits.ts';
+import { mapValues, type Site, storedRoute } from './site.ts';
 
 export type MaintenanceFilter = NonNullable<StoredRoute['filters']>[number];
 
@@ -39,12 +40,10 @@ export function isClosed(routes: readonly StoredRoute[]): boolean {
 
 /** Separates the filter from a site. A route that an edit has added since may lack it. */
 export function splitMaintenance(live: Site, applied: Site): { site: Site; filter: MaintenanceFilter | null } {
-  const routesOf = ({ hosts }: Site, origin: string) =>
-    itemsByKey('routes', entryOf(hosts, origin)?.routes ?? []) as ReadonlyMap<string, StoredRoute>;
   if (!Object.values(live.hosts).some(({ routes }) => routes.some(countIn))) return { site: live, filter: null };
   const pairs = Object.keys(live.hosts).flatMap((origin) => {
-    const known = routesOf(applied, origin);
-    return Array.from(routesOf(live, origin), ([key, route]) => ({ route, original: known.get(key) }));
+    const known = routesAt(applied, origin);
+    return Array.from(routesAt(live, origin), ([key, route]) => ({ route, original: known.get(key) }));
   });
   const serving = pairs.filter(({ route }) => !isUpgrade(route));
   const known = serving.filter(({ original }) => original !== undefined);

@@ -15,6 +15,7 @@ import {
   type PlacementObstacle,
   siteOf,
   widerHosts,
+  wildcardOf,
 } from '@flotilla/shared/apps';
 import { resolveListenerAddress } from '@flotilla/shared/schema';
 import {
@@ -27,7 +28,7 @@ import {
 } from '../configuration/state/index.ts';
 import { matchesAny } from '../tokens/index.ts';
 import type { Batch } from './batch.ts';
-import { positionOn, wildcardOf } from './certificate-choice.ts';
+import { positionOn } from './certificate-choice.ts';
 import { joinPath } from './file-paths.ts';
 import { droppedUpload } from './leftovers.ts';
 import { listenerAt, listenersOn } from './host-views.ts';

@@ -1,12 +1,12 @@
 /** Checks how a planned change of apps affects other sites, and how those affect the apps. */
 import { type ErrorDetail, KIND_OF, refusesAll } from '@flotilla/shared';
-import { isConditional, type ListenerRef, siteOf, widerHosts } from '@flotilla/shared/apps';
+import { isConditional, type ListenerRef, siteOf, widerHosts, wildcardOf } from '@flotilla/shared/apps';
 import { certificateFacts } from '@flotilla/shared/runtime';
 import { acmeWarnings, answerableChallenges } from '@flotilla/shared/schema';
 import { clusterLevel, type ReadonlyState } from '../../state-machine/index.ts';
 import { type Delta, rowsOf, servedCertificate, readSettings, steeringOf } from '../configuration/state/index.ts';
 import { type Batch, refuseConflicts } from './batch.ts';
-import { positionOn, serverNames, wildcardOf } from './certificate-choice.ts';
+import { positionOn, serverNames } from './certificate-choice.ts';
 import { unpublishedWarnings } from './client-ports.ts';
 import { certificatePath, itemPath, joinPath, within } from './file-paths.ts';
 import { distinct, invalidApps } from './parse.ts';

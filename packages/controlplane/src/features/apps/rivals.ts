@@ -10,17 +10,21 @@ const WARNINGS_MAX_COUNT = 20;
 const TAKEN_REPORTED_MS = 24 * 3_600_000;
 
 /** The problems are evaluated far more often than routes change. */
-const cache = new WeakMap<object, { readonly digest: string; readonly warnings: string[] }>();
-
-export function providedRivals(state: ReadonlyState): string[] {
-  const { providedRoutes, appClaims, meta } = state;
-  if (providedRoutes.size === 0 || appClaims.size === 0) return [];
-  const digest = `${providedRoutes.lo} ${providedRoutes.hi} ${meta.revision}`;
-  if (cache.get(providedRoutes)?.digest !== digest) cache.set(providedRoutes, { digest, warnings: findRivals(state) });
-  return cache.get(providedRoutes)?.warnings ?? [];
+function cached<T>(find: (state: ReadonlyState) => T): (state: ReadonlyState) => T {
+  const results = new WeakMap<object, { readonly digest: string; readonly result: T }>();
+  return (state) => {
+    const { providedRoutes, appClaims, meta } = state;
+    const digest = `${providedRoutes.lo} ${providedRoutes.hi} ${meta.revision}`;
+    if (results.get(appClaims)?.digest !== digest) results.set(appClaims, { digest, result: find(state) });
+    return results.get(appClaims)?.result as T;
+  };
 }
 
+export const providedRivals = cached(findRivals);
+const allTaken = cached(findTaken);
+
 function findRivals({ providedRoutes, appClaims, listeners }: ReadonlyState): string[] {
+  if (appClaims.size === 0) return [];
   const warnings = new Set<string>();
   const configured = new Map<string, ReadonlySet<string>>();
   for (const [, { listener, route, owner }] of providedRoutes.entries()) {
@@ -33,24 +37,16 @@ function findRivals({ providedRoutes, appClaims, listeners }: ReadonlyState): st
       winner === undefined
         ? `gets the requests for ${host} on listener ${listener}, although that host belongs to app ${app}`
         : `gets no requests for ${host}, because app ${app} has that host`;
-    if (
-      warnings.add(`provider ${owner.provider}: ${owner.object} ${outcome}. Remove the host from one of them`).size >=
-      WARNINGS_MAX_COUNT
-    )
-      break;
+    warnings.add(`provider ${owner.provider}: ${owner.object} ${outcome}. Remove the host from one of them`);
+    if (warnings.size >= WARNINGS_MAX_COUNT) break;
   }
   return [...warnings];
 }
 
-const takenCache = new WeakMap<object, { readonly revision: number; readonly findings: Finding[] }>();
-
 /** Reports the names that an app has recently taken from the wildcard of another one. */
 export function takenHosts(state: ReadonlyState): Finding[] {
-  const { appClaims, meta } = state;
-  if (takenCache.get(appClaims)?.revision !== meta.revision)
-    takenCache.set(appClaims, { revision: meta.revision, findings: findTaken(state) });
-  return (takenCache.get(appClaims)?.findings ?? [])
-    .filter(({ sinceLogMs = 0 }) => meta.logTimeMs < sinceLogMs + TAKEN_REPORTED_MS)
+  return allTaken(state)
+    .filter(({ sinceLogMs = 0 }) => state.meta.logTimeMs < sinceLogMs + TAKEN_REPORTED_MS)
     .slice(0, WARNINGS_MAX_COUNT);
 }
 

@@ -127,7 +127,7 @@ export async function submitApps(exchange: Exchange, operation: Operation): Prom
         .filter(Boolean)
         .join('; ');
       const created = apps.length > 0 && apps.every(({ change }) => change === 'created');
-      const result = {
+      return {
         dryRun: true,
         revision,
         changed,
@@ -135,9 +135,6 @@ export async function submitApps(exchange: Exchange, operation: Operation): Prom
         summary: text,
         warnings,
         diff: examined.diff(),
-      } as const;
-      return {
-        ...result,
         ...outcome,
         version,
         ...(restores !== undefined && { restores }),

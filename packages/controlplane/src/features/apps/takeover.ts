@@ -11,7 +11,7 @@ import {
   widerHosts,
 } from '@flotilla/shared/apps';
 import { DNS_USER } from '../configuration/index.ts';
-import { ownerOf, rowsOf, type StoredRoute } from '../configuration/state/index.ts';
+import { ownerOf, type StoredRoute } from '../configuration/state/index.ts';
 import { isDefaultPool } from '../providers/state/index.ts';
 import type { Batch } from './batch.ts';
 import { positionOn, serverNames } from './certificate-choice.ts';
@@ -155,7 +155,9 @@ export function checkClaims(
 ): Claims {
   const { state, uses } = batch;
   const [conflicts, takesOver]: [ErrorDetail[], string[]] = [[], []];
-  const check = (kind: KeyKind, name: string, inspect: () => { isEqual: boolean; users: readonly string[] } | null) => {
+  const isOwn = (user: string): boolean =>
+    user === DNS_USER || batch.replaces(user) || keys.includes(user) || replaced.includes(user);
+  const check = (kind: Exclude<KeyKind, 'host'>, name: string, isStoredAlike = false): void => {
     const key = keyOf(kind, name);
     const path = kind === 'listener' ? kind : itemPath(app, key, '.name');
     const refuse = (reason: string): void =>
@@ -165,29 +167,28 @@ export function checkClaims(
     // The containers of a pool from labels join the configured pool of that name, so the site keeps its backends.
     const isJoined = kind === 'pool' && provider !== undefined && isDefaultPool(state, name);
     if (provider !== undefined && !isJoined) return refuse(`belongs to ${provider.object} of ${provider.provider}`);
-    const found = isJoined ? { isEqual: false, users: uses.ofPool(name) } : state.appClaims.has(key) ? null : inspect();
-    const isOwn = (user: string): boolean =>
-      user === DNS_USER || batch.replaces(user) || keys.includes(user) || replaced.includes(user);
-    const other = found?.users.find((user) => !isOwn(user));
+    if (!isJoined && (state.appClaims.has(key) || !state[`${kind}s`].has(name))) return;
+    const isEqual = isStoredAlike && !isJoined;
+    const users =
+      kind === 'certificate'
+        ? [...uses.ofCertificate(name), ...(isEqual ? [] : uses.ofDefault(name))]
+        : uses.referrers(key);
+    const other = users.find((user) => !isOwn(user));
     if (other !== undefined) return refuse(`is used by ${userText(other)}`);
-    if (found?.isEqual === false && !replaced.includes(key)) takesOver.push(`${kind} ${name}`);
+    if (!isEqual && !replaced.includes(key)) takesOver.push(`${kind} ${name}`);
   };
-  for (const [name, pool] of Object.entries(site.pools))
-    check('pool', name, () => {
-      const stored = readPool(state, name);
-      return stored
-        ? { isEqual: isSame(poolWithoutStates(stored), poolWithoutStates(pool)), users: uses.ofPool(name) }
-        : null;
-    });
-  for (const { name, certPem = '' } of app.certificates ?? [])
-    check('certificate', name, () => {
-      const stored = rowsOf(state, 'certificates').get(name);
-      const isEqual = stored?.certPem === certPem && isSame(stored.acme, entryOf(site.certificates, name)?.acme);
-      return stored
-        ? { isEqual, users: [...uses.ofCertificate(name), ...(isEqual ? [] : uses.ofDefault(name))] }
-        : null;
-    });
-  for (const name of namesIn(keys, 'listener'))
-    check('listener', name, () => (state.listeners.has(name) ? { isEqual: false, users: [] } : null));
+  for (const [name, pool] of Object.entries(site.pools)) {
+    const stored = readPool(state, name);
+    check('pool', name, stored && isSame(poolWithoutStates(stored), poolWithoutStates(pool)));
+  }
+  for (const { name, certPem = '' } of app.certificates ?? []) {
+    const stored = state.certificates.get(name);
+    check(
+      'certificate',
+      name,
+      stored?.certPem === certPem && isSame(stored.acme, entryOf(site.certificates, name)?.acme),
+    );
+  }
+  for (const name of namesIn(keys, 'listener')) check('listener', name);
   return { conflicts, takesOver };
 }

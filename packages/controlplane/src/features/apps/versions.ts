@@ -104,22 +104,18 @@ const sorted = (hosts: Site['hosts']) => Object.entries(hosts).toSorted(([a], [b
  */
 export function versionOfApps(state: ReadonlyState, apps: readonly { readonly app: App }[]): string {
   const hash = createHash('sha256');
-  const rows = apps.map(({ app }) => liveApp(state, app.app) ?? liveApp(state, app.renamedFrom ?? ''));
-  const hosts = apps.map(({ app }, at) => new Set([...namesIn(rows[at]?.owns ?? [], 'host'), ...app.hosts]));
-  const routes = readRoutes(state, new Set(hosts.flatMap((own) => [...own])));
-  for (const [at, row] of rows.entries()) {
+  const sites = apps.map(({ app: { app, hosts, renamedFrom } }) => {
+    const row = liveApp(state, app) ?? liveApp(state, renamedFrom ?? '');
+    return { app, row, all: [...new Set([...namesIn(row?.owns ?? [], 'host'), ...hosts])].toSorted() };
+  });
+  const routes = readRoutes(state, new Set(sites.flatMap(({ all }) => all)));
+  for (const { app, row, all } of sites) {
     // The leader removes an interim certificate at any time, which must not fail a write.
     const owns = row?.owns.filter((key) => !interimsOf(row).includes(key)) ?? [];
-    const all = [...(hosts[at] ?? [])].toSorted();
     const site = withoutStates(readSite(state, byOrigin(all.flatMap((host) => routes.get(host) ?? [])), owns));
     const pems = namesIn(owns, 'certificate').map((name) => state.certificates.get(name)?.certPem);
     hash.update(
-      JSON.stringify([
-        apps[at]?.app.app,
-        row && currentVersion(row).revision,
-        { ...site, hosts: sorted(site.hosts) },
-        pems,
-      ]),
+      JSON.stringify([app, row && currentVersion(row).revision, { ...site, hosts: sorted(site.hosts) }, pems]),
     );
   }
   return hash.digest('hex').slice(0, 32);

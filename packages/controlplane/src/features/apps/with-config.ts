@@ -1,6 +1,6 @@
 /** Applies apps together with the rest of the configuration, which is valid only once they are placed in it. */
 import { type Config, type ErrorDetail, FlotillaError, rewordMessage } from '@flotilla/shared';
-import { servesHttp, siteOf } from '@flotilla/shared/apps';
+import { namesOf, servesHttp, siteOf } from '@flotilla/shared/apps';
 import { ConfigSchema, KEPT_KEY, NEWEST_LEVEL, validateConfig } from '@flotilla/shared/schema';
 import { omitDefaults } from '@flotilla/shared/yaml';
 import type { ReadonlyState } from '../../state-machine/index.ts';
@@ -63,10 +63,8 @@ export function proposeWithConfig(
     Object.entries(proposal.delta.removed).flatMap(([list, names]) => names.map((name) => `${list}.${name}`)),
   );
   // What the configuration itself defines stays, even if no app needs it any more.
-  const isDeclared = (list: 'listeners' | 'pools' | 'certificates', name: string): boolean =>
-    own[list].some((item) => item.name === name);
   const spared = (list: 'listeners' | 'pools' | 'certificates') =>
-    proposal.delta.removed[list].filter((name) => !isDeclared(list, name));
+    proposal.delta.removed[list].filter((name) => !namesOf(own[list]).includes(name));
   const delta = {
     ...proposal.delta,
     removed: { listeners: spared('listeners'), pools: spared('pools'), certificates: spared('certificates') },
