@@ -146,7 +146,7 @@ eventually on 2 ${quoted(check)} > checked
 echo "repeated apply: $(on 1 ${inWork('flotilla apply shop.yaml --yes')} | xargs)"
 on 3 ${quoted(EXPOSE)}
 echo "repeated expose: $(on 1 ${quoted(EXPOSE)} | xargs)"
-on 3 ${inWork(`${addSite}flotilla get config --omit-defaults > saved.yaml\nflotilla apply --yes saved.yaml`)}
+on 3 ${inWork(`${addSite}flotilla get config --omit-defaults --with-apps > saved.yaml\nflotilla apply --yes saved.yaml`)}
 echo "wiki: $(eventually curl --fail --silent https://wiki.example.com/)"
 on 1 ${inWork(createToken)}
 (${laptop}) > laptop

@@ -242,6 +242,7 @@ export const FEATURE_LEVELS = [
       'controlplane/src/features/deployments/deploy-markers.ts',
     ],
     fallbacks: [
+      'controlplane/src/features/teams/checks.ts',
       'cli/src/apps/serving.ts',
       'cli/src/releases/prober.ts',
       'controlplane/src/features/deployments/findings.ts',
