@@ -5,7 +5,7 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { describe, it } from 'vitest';
+import { describe } from 'vitest';
 import { REPOSITORY } from '../harness/process.ts';
 import { hasRelease, PREVIOUS_RELEASE, type Release, releasedCode } from '../harness/released-code.ts';
 import { read } from '../repo/workspace.ts';
