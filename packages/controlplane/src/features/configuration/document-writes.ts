@@ -93,11 +93,11 @@ function undecided(request: FastifyRequest, doubts: readonly AffectedApp[]): Aff
 
 /** Throws unless `changeApps` has decided. A dry run gets the doubts back instead. */
 export function refuseDoubts(request: FastifyRequest, kind: keyof typeof DOUBTS, all: readonly AffectedApp[]) {
-  const doubts = undecided(request, all);
-  if (!doubts.some(({ needsDecision }) => needsDecision) || (request.query as WriteParameters).dryRun === true)
-    return doubts;
+  const open = undecided(request, all);
+  const doubts = open.filter(({ needsDecision }) => needsDecision);
+  if (doubts.length === 0 || (request.query as WriteParameters).dryRun === true) return open;
   const names = [...new Set(doubts.map(({ name }) => name))];
-  const listed = [...new Set(all.map(({ name }) => name))];
+  const listed = [...new Set(all.flatMap(({ name, needsDecision }) => (needsDecision ? name : [])))];
   // A secret of a team may belong to a pattern of apps, which `changeApps` cannot name.
   const isListable = listed.length <= ERRORS_MAX_COUNT && !listed.some((name) => name.includes('*'));
   const [message, remedy] = DOUBTS[kind];
