@@ -221,7 +221,7 @@ it('follows a change of upstream.tls at once, in Serving and in the problems', a
   const isListed = async () => (await node.run('problems')).stdout.includes('backend-rejecting');
   for (const hasTls of [true, false, true]) {
     const upstream = hasTls ? { tls: { verify: false } } : {};
-    // No regular check falls into the test.
+    // The interval is so long that no periodic health check runs during the test.
     const output = await apply(0, fileOf('console', { backends, upstream, health: { intervalMs: 300_000 } }));
     expect(output).toContain(hasTls ? 'Serving http://console.test' : 'wants TLS');
     await waitFor('the problems to follow', async () => (await isListed()) !== hasTls);

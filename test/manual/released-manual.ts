@@ -46,7 +46,7 @@ function withoutRepeated(release: Release): Map<string, string> {
   return new Map([...pages].filter(([page, markdown]) => scriptOf(markdown) !== scriptOf(last.get(page))));
 }
 
-/** People read the output of a command, and it may be worded anew. What a client gets, or a script extracts, is an effect. */
+/** People read the output of a command, and its wording may change. What a client gets, or a script extracts, is an effect. */
 function expectationOf(step: Step): Step {
   if (/^\.\/flotilla [^|]*$/.test(step.command) && step.mode === 'once') return { ...step, output: null };
   if (step.output === null || step.varying.some((source) => source.endsWith('$'))) return step;

@@ -10,7 +10,7 @@ import type { Visitors } from './visitors.ts';
 const ANNOUNCED_WITHIN_MS = 100_000;
 /** How long the step waits for a critical message that no rule demands. */
 const ESCALATION_MS = 45_000;
-/** The pager may take a while to believe in a recovery, and then up to 40 s to say so. */
+/** A problem ends some time after the recovery, and its notification can take another 40 s. */
 const ABANDONED_MS = 80_000;
 /** A fault may still be announced this long after its repair. */
 const LATE_MESSAGE_MS = 90_000;
@@ -70,7 +70,7 @@ async function repairServers(site: Site, kind: string): Promise<void> {
   for (const server of site.servers) await Object.assign(server, { flaw: 'sound' }).start();
 }
 
-/** Whoever still visits, and whatever they get, nothing that is critical may end before the repair. */
+/** No critical problem may end before the repair, regardless of the remaining visitors and their responses. */
 async function abandon(site: Site, crowd: Crowd, earlier: ReadonlySet<string>, startMs: number): Promise<void> {
   await site.pass(startMs + ESCALATION_MS - performance.now(), () => hasCritical(site));
   const failing = site.problems.values().filter(isCritical).map(keyOf).toArray();

@@ -101,7 +101,7 @@ function foreignItems(own: Holdings, { owns, leftovers, origins, previous }: Tar
   ];
 }
 
-/** A name goes to whoever has it more exactly: the token, or the site that gets its requests now. */
+/** The more specific host pattern wins: that of the token, or that of the site that gets the requests now. */
 function takenHosts(own: Holdings, scope: TokenScope, { app, takesOver }: Target): string[] {
   const added = app.hosts.filter((host) => !own.has('host', host) && !scope.hosts.includes(host));
   const routes = added.length === 0 ? [] : compileRouting(own.state).listeners.flatMap((item) => item.routes);

@@ -125,7 +125,7 @@ export class TrafficExchange {
   }
 }
 
-/** An older node keeps accounts of its own traffic. */
+/** Older nodes send tallies in another format, so they get no link, and judge only their own traffic. */
 const sharesEvidence = (row: MemberRow | undefined): boolean =>
   row !== undefined && supportedLevel(row) >= LEVEL_OF.evidence;
 

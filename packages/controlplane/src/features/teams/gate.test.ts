@@ -257,7 +257,7 @@ it('cannot change a secret that an admin also uses elsewhere', async () => {
   await must(shop('DELETE', '/v1/secrets/staff'));
 });
 
-it('renews what only its app uses, whoever has stored it, and keeps that when the app no longer uses it', async () => {
+it('renews what only its app uses, even if another token stored it, and keeps it after the app is gone', async () => {
   const scope = { hosts: ['*.wiki.test'], backends: ['127.0.1.0/24'] };
   const first = callAs(node, await createToken(node, { name: 'first', apps: ['wiki', 'docs'], ...scope }));
   const second = callAs(node, await createToken(node, { name: 'second', apps: ['wiki', 'kb'], ...scope }));
