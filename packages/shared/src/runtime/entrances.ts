@@ -55,6 +55,7 @@ export interface Arrival {
   readonly rules: readonly AccessRule[];
 }
 
+export const CLIENT_IP_RULE = 'clientIp condition';
 const CLIENT_CERTIFICATE = 'client certificate';
 
 /** Returns the pools of a route. A directory of files counts as a pool, under a name that no pool can have. */
@@ -180,7 +181,7 @@ export class Entrances {
         yield {
           entrance,
           request,
-          rules: needsAddress ? [...rules, { label: 'clientIp condition', needsAddress }] : rules,
+          rules: needsAddress ? [...rules, { label: CLIENT_IP_RULE, needsAddress }] : rules,
         };
     }
   }

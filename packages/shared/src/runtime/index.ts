@@ -5,6 +5,7 @@ export * from './aligned-interval.ts';
 export { BackendAnalysis } from './backend-findings.ts';
 export * from './backend-tls.ts';
 export * from '../certificate-facts.ts';
+export { CLIENT_IP_RULE } from './entrances.ts';
 export { exampleText } from './example-requests.ts';
 export * from './failures.ts';
 export * from './http-client.ts';

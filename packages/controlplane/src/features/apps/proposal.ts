@@ -2,6 +2,7 @@
 import { type AppOutcome, type ErrorDetail, isSame, rewordMessage } from '@flotilla/shared';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import { changedNames, type Delta } from '../configuration/state/index.ts';
+import { findPoolReturns, findShiftBack } from '../deployments/index.ts';
 import { isDefaultPool } from '../providers/state/index.ts';
 import { Batch, refuseConflicts } from './batch.ts';
 import { buildDelta } from './build-delta.ts';
@@ -13,10 +14,10 @@ import { mistakesOf } from './mistakes.ts';
 import { invalidApps, parseApp } from './parse.ts';
 import { planApp, planDeletion, planMaintenance, planRoutes } from './plan-app.ts';
 import { checkNames, reviewTargets } from './review.ts';
-import { findShiftBack } from './shift-back.ts';
 import { type LiveRoutes, readRoutes } from './site.ts';
 import type { AppRecord } from './state/commands.ts';
 import { currentVersion, liveApp, namesIn } from './state/rows.ts';
+import type { AppRow } from './state/tables.ts';
 import { hostConflicts } from './takeover.ts';
 import type { Options, Target, Wish } from './target.ts';
 import { appOf, existingApp, versionToRestore } from './versions.ts';
@@ -38,6 +39,8 @@ export interface Proposal {
   readonly returnsTo?: string;
   /** The ID of the shift that a rollback undoes. */
   readonly revertedShift?: number;
+  /** A rollback that only returns routes to a pool of a shift. */
+  readonly isSwitch?: boolean;
 }
 
 export function proposeApps(state: ReadonlyState, wishes: readonly Wish[], options: Options): Proposal {
@@ -67,8 +70,19 @@ export function proposeRollback(
   revision: number | undefined,
   options: Options,
 ): Proposal {
-  const afterShift = revision === undefined ? proposeShiftBack(state, name, options.node) : null;
-  if (afterShift !== null) return afterShift;
+  const row = liveApp(state, name);
+  const routes = readRoutes(state, new Set(namesIn(row?.owns ?? [], 'host')));
+  const shiftBack = row && revision === undefined ? proposeShiftBack(state, row, routes, options.node) : null;
+  const proposal = shiftBack ?? proposeVersion(state, name, revision, options);
+  const planned = proposal.targets.flatMap(({ origins }) => origins).flatMap((origin) => origin.routes);
+  const { warnings, isSwitch } = findPoolReturns(state, allRoutes(routes), planned);
+  const details = warnings.map((message) => ({ path: 'app', message }));
+  return { ...proposal, isSwitch, warnings: [...details, ...proposal.warnings] };
+}
+
+const allRoutes = (routes: LiveRoutes) => [...routes.values()].flat().flatMap((origin) => origin.routes);
+
+function proposeVersion(state: ReadonlyState, name: string, revision: number | undefined, options: Options): Proposal {
   const version = versionToRestore(state, name, revision);
   const parsed = parseApp(appOf(version));
   if (!parsed.ok) throw invalidApps(parsed.errors);
@@ -77,15 +91,13 @@ export function proposeRollback(
   return { ...proposal, restores, summary: `app ${name} back to revision ${restores}` };
 }
 
-function proposeShiftBack(state: ReadonlyState, name: string, node: NodePorts): Proposal | null {
-  const row = liveApp(state, name);
-  if (row === undefined) return null;
-  const routes = readRoutes(state, new Set(namesIn(row.owns, 'host')));
-  const back = findShiftBack(state, row, routes);
+function proposeShiftBack(state: ReadonlyState, row: AppRow, routes: LiveRoutes, node: NodePorts): Proposal | null {
+  const [{ name }, { revision }] = [row, currentVersion(row)];
+  const back = findShiftBack(state, { name, revision, routes: allRoutes(routes) });
   if (back === null) return null;
   const proposal = proposalOf(state, routes, [planRoutes(routes, row, back.revert)], node);
   const summary = `app ${name} back to pool ${back.pool}`;
-  return { ...proposal, restores: currentVersion(row).revision, returnsTo: back.pool, revertedShift: back.id, summary };
+  return { ...proposal, restores: revision, returnsTo: back.pool, revertedShift: back.id, summary };
 }
 
 export function proposeDeletion(state: ReadonlyState, name: string, node: NodePorts): Proposal {

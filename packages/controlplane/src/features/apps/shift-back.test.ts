@@ -1,7 +1,7 @@
 /** Tests what a rollback of an app does after a shift. */
 import { beforeEach, expect, it } from 'vitest';
 import { AppLog } from './testing/app-log.ts';
-import { appOf, refusalOf, routesOf } from './testing/samples.ts';
+import { appOf, refusalOf, routesOf, warningsOf } from './testing/samples.ts';
 
 const poolsOf = (address: string) => [{ name: 'shop-next', backends: [address], health: { protocol: 'none' } }];
 const version = (address: string) => appOf('shop', { health: { protocol: 'none' }, pools: poolsOf(address) });
@@ -39,6 +39,37 @@ it('undoes only the latest of two shifts', () => {
   shift([100], 'healthy', 'shop');
   expect(log.rollBack('shop').returnsTo).toBe('shop-next');
   expect(served()?.pool).toBe('shop-next');
+});
+
+const WITHDRAWN = 'app: sends visitors to pool shop-next again, which was withdrawn after the last shift to it';
+const leadingTo = (pool: string) => ({ ...version('127.0.0.1:3'), backends: ['127.0.0.1:1'], routes: [{ pool }] });
+const rollBack = () => [warningsOf(log.rollBack('shop')).includes(WITHDRAWN), served()?.pool];
+
+it('says so if a repeated rollback restores a file with the withdrawn pool', () => {
+  for (const pool of ['shop-next', 'shop']) log.apply(leadingTo(pool));
+  shift([100]);
+  expect(rollBack()).toEqual([false, 'shop']);
+  expect(rollBack()).toEqual([true, 'shop-next']);
+});
+
+it('says so if it undoes the rollback of a file that had followed the shift', () => {
+  shift([100]);
+  log.apply(leadingTo('shop-next'), { edits: 'overwrite' });
+  expect(rollBack()).toEqual([false, 'shop']);
+  expect(rollBack()).toEqual([true, 'shop-next']);
+});
+
+it('says so if it undoes an earlier shift from the withdrawn pool', () => {
+  for (const to of ['shop-next', 'shop', 'shop-next']) shift([100], 'healthy', to);
+  expect(rollBack()).toEqual([false, 'shop']);
+  expect(rollBack()).toEqual([true, 'shop-next']);
+});
+
+it('does not call a pool withdrawn that returns with its deleted app', () => {
+  shift([100]);
+  log.apply(leadingTo('shop-next'), { edits: 'overwrite' });
+  log.delete('shop');
+  expect(rollBack()).toEqual([false, 'shop-next']);
 });
 
 it('restores the earlier file if the shift was undone', () => {

@@ -9,6 +9,7 @@ import {
   rewordMessage,
   type WriteResponse,
 } from '@flotilla/shared';
+import { CLIENT_IP_RULE } from '@flotilla/shared/runtime';
 import { ERRORS_MAX_COUNT } from '@flotilla/shared/schema';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { commit, conditions, createsOnly, type RequestOrigin, type WriteParameters } from '../../api/exchange.ts';
@@ -120,7 +121,9 @@ export async function submitApps(exchange: Exchange, operation: Operation): Prom
     const guard = guardOf(state, query, usesDefaultGuard);
     const basis = basisOf(state, proposal);
     const examined = await examine(exchange, proposal, rows);
-    const warnings = distinct([...proposal.warnings, ...examined.warnings]).slice(0, ERRORS_MAX_COUNT);
+    // An idle pool is often reachable only for testers, and the return of its visitors is the purpose of the rollback.
+    const found = examined.warnings.filter(({ message }) => !proposal.isSwitch || !message.includes(CLIENT_IP_RULE));
+    const warnings = distinct([...proposal.warnings, ...found]).slice(0, ERRORS_MAX_COUNT);
     if (query.dryRun === true) {
       const changed = examined.changed || records.length > 0;
       const text = [records.length > 0 ? summary : '', examined.changed || !changed ? examined.summary : '']

@@ -10,6 +10,7 @@ import { deploymentRoutes } from './routes.ts';
 
 export { hasDoubtfulRelease } from './findings.ts';
 export { currentDeployments } from './routes.ts';
+export { findPoolReturns, findShiftBack } from './shift-back.ts';
 
 export const deployments: Feature = ({ api }) => ({
   routes: (app) => deploymentRoutes(app, api),
