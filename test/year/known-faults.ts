@@ -18,9 +18,4 @@ export const KNOWN_FAULTS: Readonly<Record<string, (violation: Violation) => boo
     /logged out.* from their own server/.test(it.text),
   'a rollout finishes although one kind of request fails': (it) =>
     ['slow', 'cart', 'sockets'].includes(it.step.options[0] ?? '') && /^(deploy|shift) exits with 0/.test(it.text),
-  "deploy restarts a server that another team's app still uses": (it) =>
-    it.rule === 'isolated' &&
-    isIn(it, 'deploy', 'deploy broken') &&
-    it.app?.features.owner !== 'admin' &&
-    /gets 50[23]/.test(it.text),
 };

@@ -14,6 +14,23 @@ const DRAIN_MS = 15_000;
 
 const nextRelease = (site: Site): string => `r${site.intents.length + 1}`;
 
+const deployArguments = ({ name }: Site, options: readonly string[] = []): string[] => [
+  name,
+  ...['--drain-timeout', '5s', '--timeout', '45s'],
+  ...options,
+  '--',
+  ...UPDATE_SCRIPT,
+];
+
+async function expectRefusal(site: Site): Promise<void> {
+  const releases = (): string => site.servers.map(({ release }) => release).join();
+  const before = releases();
+  const { code, text, wasDisturbed } = await site.run('deploy', ...deployArguments(site));
+  const isRefused = code !== 0 && (wasDisturbed || text.includes('a pool outside the apps of this token'));
+  if (!isRefused || releases() !== before)
+    throw new Broken('isolated', `deploy exits with ${code}, and has not refused servers that another team uses`);
+}
+
 /** Returns the result, and how many requests the release had harmed when the last server got it. */
 async function runDeploy(site: Site, release: string, flaw: string): Promise<Result & { harmedCount: number }> {
   const { application, servers, company } = site;
@@ -28,8 +45,13 @@ async function runDeploy(site: Site, release: string, flaw: string): Promise<Res
       await server.restart(release, flaw);
     });
   }
+  // A team cannot drain its servers for another team's app, so the admin has to deploy for it.
+  const needsAdmin = site.token !== null && site.guest?.intent.isDeleted === false;
+  if (needsAdmin && !company.isOld) await expectRefusal(site);
   const run = (...options: string[]) =>
-    site.run('deploy', site.name, '--drain-timeout', '5s', '--timeout', '45s', ...options, '--', ...UPDATE_SCRIPT);
+    needsAdmin
+      ? company.run({ token: null, log: site.log }, 'deploy', ...deployArguments(site, options))
+      : site.run('deploy', ...deployArguments(site, options));
   let result = await (flaw === 'sound' ? company.insist(run) : run());
   // The fix of a rejected release needs real requests, which a quiet site may lack. The team then follows the advice.
   const [, signal] = /too few have arrived.*--accept (\w+)/.exec(result.text) ?? [];

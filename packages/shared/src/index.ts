@@ -13,6 +13,7 @@ export * from './control-characters.ts';
 export * from './credentials.ts';
 export * from './data-files.ts';
 export * from './deploy-leases.ts';
+export * from './shared-server.ts';
 export * from './dns/index.ts';
 export * from './durations.ts';
 export * from './errors.ts';

@@ -15,6 +15,7 @@ export interface ModelBackend extends Pick<BackendHealth, 'failure'> {
   readonly id: string;
   readonly address: string;
   weight: number;
+  isShared?: boolean;
   state: BackendState;
   verdict: BackendHealth['verdict'];
   enabledSince: number;

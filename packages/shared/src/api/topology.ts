@@ -3,7 +3,7 @@ import type { Static } from 'typebox';
 import { oneOf, ACTION_TYPES } from '../schema/index.ts';
 import { affectedBackends, backendState, ClusterConditionSchema } from './backends.ts';
 import { owner } from './configuration.ts';
-import { array, integer, map, nullable, number, object, optional, string, strings } from './fields.ts';
+import { array, boolean, integer, map, nullable, number, object, optional, string, strings } from './fields.ts';
 import { peerResults } from './traffic.ts';
 
 const routeKey = string(
@@ -41,7 +41,14 @@ const ListenerSchema = object({
   owner,
 });
 
-const BackendSchema = object({ id: string(), address: string(), weight: integer(), state: backendState, owner });
+const BackendSchema = object({
+  id: string(),
+  address: string(),
+  weight: integer(),
+  state: backendState,
+  owner,
+  isShared: optional(boolean('Only for a token for apps: a pool outside its apps uses this server too.')),
+});
 
 const PoolSchema = object({
   name: string(),

@@ -1,13 +1,15 @@
 /** The conditions under which a token for apps may make a request. Each throws FORBIDDEN with what is missing. */
-import { canonicalHost, deployLeasePrefix, isObject, RELEASE_RECORD } from '@flotilla/shared';
+import { canonicalHost, deployLeasePrefix, isObject, RELEASE_RECORD, sharedServerError } from '@flotilla/shared';
 import { siteOf, widerHosts } from '@flotilla/shared/apps';
 import { deployLeaseName } from '@flotilla/shared/runtime';
 import { LEASES_MAX_COUNT } from '../../state/limits.ts';
+import { backendKey } from '../../state-machine/index.ts';
 import type { Holdings, ItemKind } from '../apps/index.ts';
 import { type GuardRow, selectedRoutes } from '../guards/state/index.ts';
 import { foreignNames, SCOPE_LIMITS, outOfScope } from '../tokens/index.ts';
 import type { Call } from './call.ts';
 import { gainedForeignHosts } from './foreign-uses.ts';
+import { usedByOthers } from './shared-servers.ts';
 
 const textOf = (value: unknown): string => (typeof value === 'string' ? value : '');
 
@@ -121,10 +123,16 @@ export function deployment({ own, params }: Call): void {
   if (!hasDeployment(own, params['id'])) throw outOfScope('this is no deployment of the apps of this token');
 }
 
+/** `deploy` writes this record before it drains a server, and again before it runs the command. It can always clean up. */
 export function release(call: Call): void {
   item('pool')(call);
-  const { deployment: id } = call.body as { deployment?: number };
-  if (id !== undefined) deployment({ ...call, params: { id } });
+  const { own, params } = call;
+  const body = call.body as { deployment?: number; release?: string; hold?: { isUntouched: boolean } | null };
+  if (body.deployment !== undefined) deployment({ ...call, params: { id: body.deployment } });
+  if (body.release !== 'new' && body.hold?.isUntouched !== true) return;
+  const target = backendKey(textOf(params['pool']), textOf(params['name']));
+  const backend = own.state.backends.get(target);
+  if (backend !== undefined && usedByOthers(own)(backend.config.address)) throw sharedServerError([target]);
 }
 
 export function shift({ own, body }: Call): void {

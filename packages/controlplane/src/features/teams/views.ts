@@ -18,6 +18,7 @@ import { compiledRoute } from '../configuration/state/index.ts';
 import { isOwnGuard } from './checks.ts';
 import type { Call } from './call.ts';
 import { foreignRoutes } from './foreign-uses.ts';
+import { usedByOthers } from './shared-servers.ts';
 
 /** Returns a view that keeps the items of a list that pass the test. */
 export const only =
@@ -124,13 +125,18 @@ export function revision(body: Revision, call: Call): Revision {
 }
 
 export function topology(body: ApiResponse<'GET /v1/topology'>, { own }: Call): typeof body {
+  const isShared = usedByOthers(own);
+  const pools = body.pools.filter(({ name }) => own.has('pool', name));
   return {
     revision: body.revision,
     listeners: body.listeners.filter(isHttp).map((listener) => ({
       ...listener,
       routes: listener.routes.filter(({ host, owner }) => owner === undefined && own.has('host', host ?? '')),
     })),
-    pools: body.pools.filter(({ name }) => own.has('pool', name)),
+    pools: pools.map((pool) => ({
+      ...pool,
+      backends: pool.backends.map((each) => (isShared(each.address) ? { ...each, isShared: true } : each)),
+    })),
   };
 }
 

@@ -73,6 +73,24 @@ describe.each(LEDGERS)('capacity, with the ledger in %s', (ledger) => {
     expect([...situations]).toEqual(['']);
   });
 
+  it('says what it costs to deploy the only server', async () => {
+    const model = await PoolModel.start(ledger, 'web/a');
+    const error = expect.stringContaining('with --min-in-service 0: requests then fail until the server is back');
+    expect(await deploy(model)).toMatchObject({ error, during: [], after: '' });
+    expect(await deploy(model, { minInService: 0 })).toMatchObject({ error: null, during: ['a: web/a'] });
+  });
+
+  it('does not begin if it would restart a server that a hidden pool uses', async () => {
+    const model = await PoolModel.start(ledger, 'web/a web/b web/c');
+    model.get('web/c').isShared = true;
+    const refused = { error: 'a pool outside the apps of this token also uses web/c', during: [], locked: [] };
+    expect(await deploy(model)).toMatchObject(refused);
+    expect(await deploy(model, { only: ['a'] })).toMatchObject({ error: null, during: { length: 1 } });
+    model.get('web/c').state = 'maintenance';
+    expect(await deploy(model)).toMatchObject({ error: null, during: { length: 2 } });
+    expect(await deploy(model, { only: ['c'] })).toMatchObject(refused);
+  });
+
   it('restores a server if the other one fails during its drain', async () => {
     const model = await PoolModel.start(ledger, 'web/a web/b');
     model.onRequest = () => void (model.get('web/a').state === 'draining' && (model.get('web/b').verdict = 'down'));

@@ -1,5 +1,5 @@
 /** The steps of a rolling deployment: take servers out of service, run the command, and continue only if they are no worse. */
-import { errorText, onlyOnePasses } from '@flotilla/shared';
+import { errorText, onlyOnePasses, sharedServerError } from '@flotilla/shared';
 import { ACCEPTABLE } from '@flotilla/shared/releases';
 import { FLOTILLA } from '../../../invocation.ts';
 import { remark, showStep } from '../../../output/index.ts';
@@ -18,6 +18,9 @@ import { describeMoves } from './standby.ts';
 import { TrafficWatch } from './traffic-watch.ts';
 import { Turn, unlessGone } from './turn.ts';
 import { Objected, type Run, showServerStep, update } from './update.ts';
+
+const SINGLE_SERVER_ADVICE =
+  'Add a second server, or accept an outage with --min-in-service 0: requests then fail until the server is back, and a broken release stays until you deploy again.';
 
 const selected = ({ pool, options: { only } }: DeployContext, inventory: Inventory): Backend[] =>
   inventory.of(pool).filter(({ id }) => only?.includes(id) ?? true);
@@ -41,6 +44,11 @@ export class Deployment {
     await inventory.read();
     const unknown = options.only?.find((id) => !inventory.of(pool).some((backend) => backend.id === id));
     if (unknown !== undefined) throw failure(`there is no backend ${pool}/${unknown}`);
+    // The API refuses each of these when its turn comes, but the servers before it would then have another release.
+    const shared = selected(context, inventory).filter(
+      ({ isShared, state, weight }) => isShared && weight > 0 && (state === 'enabled' || options.only !== undefined),
+    );
+    if (shared.length > 0) throw sharedServerError(shared.map(targetOf));
     const pools = [...new Set([...servers.poolsOf(selected(context, inventory), inventory.backends), pool])].sort();
     await lock(pools);
     const deployment = new Deployment(context, inventory, await openLedger(pools));
@@ -190,7 +198,9 @@ export class Deployment {
       const text = shortageText(leaving.map(targetOf).join(', '), other, shortage.after, options.minInService);
       const ids = leaving.map(({ id }) => id).join(',');
       const isPrimary = onlyOnePasses(inventory.pool(shortage.pool).health);
-      throw failure(isPrimary ? `${text}. Switch over to another server, and repeat with --only ${ids}` : text);
+      if (isPrimary) throw failure(`${text}. Switch over to another server, and repeat with --only ${ids}`);
+      const isAlone = new Set(inventory.of(shortage.pool).map(addressOf)).size === 1;
+      throw failure(isAlone ? `${text}.\n${SINGLE_SERVER_ADVICE}` : text);
     }
     const needs = (await unlessGone(inventory.siteNeeds())) ?? [];
     const remainders = servers.remainders(leaving, backends, reserve);

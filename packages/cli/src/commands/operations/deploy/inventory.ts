@@ -35,11 +35,11 @@ export class Inventory {
     const health = new Map(items.map((item) => [targetOf({ pool: item.pool, id: item.backend }), item]));
     this.listeners = listeners;
     this.backends = related.flatMap(({ name: pool, backends }) =>
-      backends.map(({ id, address, state, weight }): Backend => {
+      backends.map(({ id, address, state, weight, isShared }): Backend => {
+        const listed = { pool, id, address, state, weight, ...(isShared && { isShared }) };
         const { verdict = 'unknown', failure, reason = '' } = health.get(targetOf({ pool, id })) ?? {};
-        if (verdict === 'down' && this.isTolerated(pool, reason))
-          return { pool, id, address, state, weight, verdict: 'unknown', reason };
-        return { pool, id, address, state, weight, verdict, reason, ...(failure && { failure }) };
+        if (verdict === 'down' && this.isTolerated(pool, reason)) return { ...listed, verdict: 'unknown', reason };
+        return { ...listed, verdict, reason, ...(failure && { failure }) };
       }),
     );
     return this.backends;

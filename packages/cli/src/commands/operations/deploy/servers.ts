@@ -10,6 +10,8 @@ export interface Backend extends Pick<BackendHealth, 'verdict' | 'failure' | 're
   readonly address: string;
   readonly state: BackendState;
   readonly weight: number;
+  /** A pool that the token cannot see uses this server too. */
+  readonly isShared?: boolean;
 }
 
 export const targetOf = ({ pool, id }: Pick<Backend, 'pool' | 'id'>): string => `${pool}/${id}`;
