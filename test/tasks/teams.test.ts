@@ -10,7 +10,7 @@ import { Dashboard, tokenOf } from '../harness/dashboard.ts';
 import { flotilla } from '../harness/process.ts';
 
 const document = { listeners: [{ name: 'web', port: WEB_PORT, protocol: 'http' }] };
-const dashboard = new Dashboard({ nodes: 3, backends: 3, hasTokens: true });
+const dashboard = new Dashboard({ nodes: 3, backends: 4, hasTokens: true });
 const tokens: Record<string, string> = { admin: tokenOf('admin') };
 
 const run = (team: string, line: string, ...more: string[]) =>
@@ -60,7 +60,7 @@ beforeAll(async () => {
   }
   const routes = [{ match: { path: '/broken' }, pool: 'rival-dead' }];
   const pools = [{ name: 'rival-dead', backends: ['127.0.0.1:1'] }];
-  await run('rival', 'apply --yes', fileOf('rival.json', appOf('rival', { backends: [addressOf(0)], routes, pools })));
+  await run('rival', 'apply --yes', fileOf('rival.json', appOf('rival', { backends: [addressOf(3)], routes, pools })));
   await succeed('shop', 'apply --yes', shopFile());
 });
 
