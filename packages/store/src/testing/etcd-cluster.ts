@@ -14,6 +14,7 @@ export interface EtcdMember {
 }
 
 const NUMBERS = [0, 1, 2];
+const STATUS_TIMEOUT_MS = 2_000;
 
 export class EtcdCluster {
   readonly members: EtcdMember[] = [];
@@ -64,11 +65,16 @@ export class EtcdCluster {
     return JSON.parse(text) as Record<string, unknown>;
   }
 
+  /** Returns -1 if no member that responds is the leader. Other faults may have killed or paused any of them. */
   async leader(): Promise<number> {
-    const status = await this.control('maintenance/status');
-    const list = (await this.control('cluster/member/list')) as { members: { ID: string; clientURLs: string[] }[] };
-    const urls = list.members.find(({ ID }) => ID === status['leader'])?.clientURLs ?? [];
-    return this.members.findIndex(({ url }) => urls.includes(url));
+    const claims = this.members.map(async ({ url }, number) => {
+      const request = { method: 'POST', body: '{}', signal: AbortSignal.timeout(STATUS_TIMEOUT_MS) };
+      const response = await fetch(`${url}/v3/maintenance/status`, request);
+      const { header, leader } = (await response.json()) as { header: { member_id: string }; leader?: string };
+      if (leader !== header.member_id) throw new Error('this member is not the leader');
+      return number;
+    });
+    return Promise.any(claims).catch(() => -1);
   }
 
   async kill(number: number): Promise<void> {
