@@ -21,12 +21,12 @@ const PARTS_COUNT = 10;
 const TOLERANT_PARTS_COUNT = 8;
 export const ERRORS_MIN_COUNT = 8;
 /** Fewer errors than this are no sign of a trend. */
-const TREND_MIN_COUNT = 3;
+export const TREND_MIN_COUNT = 3;
 /** A verdict of `healthy` needs this many requests. */
 export const EVIDENCE_MIN_COUNT = 20;
 /** An outage, in which this share of the requests fails from the start, is harm after a short time. */
-const OUTAGE_RATIO = 0.5;
-const OUTAGE_MS = 2_200;
+export const OUTAGE_RATIO = 0.5;
+export const OUTAGE_MS = 2_200;
 /** Any other rise must last this long. */
 export const RISE_MS = 20_000;
 const RECENT_MS = 1_000;

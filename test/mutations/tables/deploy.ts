@@ -19,6 +19,9 @@ const pageRule = (name: string, change: readonly [string, string], title: string
 const trafficRule = (name: string, file: string, change: readonly [string, string], title = ''): Mutation =>
   mutation(name, `${TRAFFIC}/${file}.ts`, change, { file: `${TRAFFIC}/traffic-verdict.test.ts`, title });
 
+const kindRule = (name: string, change: readonly [string, string], title: string): Mutation =>
+  mutation(name, `${TRAFFIC}/kinds.ts`, change, { file: `${TRAFFIC}/kinds.test.ts`, title });
+
 /** Removes a statement or a part of a condition. */
 const without = (text: string): [string, string] => [text, ''];
 const never = (condition: string): [string, string] => [`if (${condition})`, 'if (false)'];
@@ -99,19 +102,10 @@ const REAL_REQUESTS = [
       `accept !== '${signal}' && !accepted.includes(accept)`,
     ]),
   ),
-  trafficRule('accepts a 4xx for every POST', 'measures', ['errors: refusedWrites', 'errors: 0'], 'refuses every POST'),
-  trafficRule(
-    'accepts the loss of all static files',
-    'measures',
-    ['errors: lostFiles', 'errors: 0'],
-    'lacks all static files',
-  ),
-  trafficRule(
-    'rejects a redirect that only adds a query',
-    'measures',
-    without(' - tally.excusedRedirects'),
-    'only to add a query',
-  ),
+  kindRule('accepts a kind that has stopped working', ['own === undefined))', 'true))'], 'begins to hang later'),
+  kindRule('accepts the loss of uploads', ['!isLost ||', 'true ||'], 'has lost its uploads'),
+  kindRule('rejects renamed images', without(' || before.lost > 0'), 'has renamed its images'),
+  kindRule('rejects a single odd request', without('count > 1 && '), 'after a single error'),
   trafficRule(
     'waits for an old server that has stopped working',
     'traffic-verdict',

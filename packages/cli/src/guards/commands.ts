@@ -108,7 +108,7 @@ function shiftCommand(): Command {
         .argParser(parseSteps),
     )
     .addOption(watchOption("how long to watch each step (default: the cluster's default guard, or 60s)"));
-  return withProbeOptions(withLimitOptions(shift), ['4xx', 'redirects'])
+  return withProbeOptions(withLimitOptions(shift))
     .addOption(
       new Option('--abort', 'undo all steps of the running shift').conflicts([
         'to',

@@ -1,5 +1,6 @@
 /** The options with which `deploy` and `shift` choose their probes, and accept intended changes. */
 import { type Command, InvalidArgumentError } from 'commander';
+import { ACCEPTABLE } from '@flotilla/shared/releases';
 
 export interface ProbeOptions {
   /** Further pages to request, or false to request none. */
@@ -14,8 +15,8 @@ function addPage(text: string, earlier: readonly string[] | boolean | undefined)
   return [...(typeof earlier === 'object' ? earlier : []), text];
 }
 
-export function withProbeOptions(command: Command, signals: readonly string[]): Command {
-  const names = [...signals, 'all'];
+export function withProbeOptions(command: Command): Command {
+  const names = [...ACCEPTABLE, 'all'];
   const addAccepted = (text: string, earlier: readonly string[] = []): string[] => {
     if (isPage(text) || names.includes(text)) return [...earlier, text];
     throw new InvalidArgumentError(`must be a path, a URL, or one of ${names.join(', ')}`);

@@ -1,5 +1,6 @@
 /** The counters of one backend behind one listener. */
 import { DURATION_BUCKETS_SECONDS, type OutcomeName, type ReleaseCounter } from '@flotilla/shared';
+import type { KindCounts } from './kind-counts.ts';
 
 export const CODE_CLASSES = ['none', '1xx', '2xx', '3xx', '4xx', '5xx'] as const;
 /** The index of the first duration bucket in a backend's counts, which start with the status classes. */
@@ -24,6 +25,7 @@ export class BackendStats {
   /** Null until there is an outcome other than success. */
   outcomes: Map<OutcomeName, OutcomeCounts> | null = null;
   releaseCounts: Map<ReleaseCounter, number> | null = null;
+  kinds: KindCounts | null = null;
 
   countForRelease(name: ReleaseCounter): void {
     const counts = (this.releaseCounts ??= new Map<ReleaseCounter, number>());

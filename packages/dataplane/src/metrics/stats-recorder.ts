@@ -247,6 +247,7 @@ class StatsPart implements ProxyStats {
   readonly gauges: Rows<'gauges'> = [];
   readonly attempts: Rows<'attempts'> = [];
   readonly releaseCounts: Rows<'releaseCounts'> = [];
+  readonly kinds: Rows<'kinds'> = [];
   readonly failures: Rows<'failures'> = [];
   readonly pruned: Rows<'pruned'> = [];
 
@@ -259,6 +260,7 @@ class StatsPart implements ProxyStats {
   addOutcomes(listener: string, pool: string, backend: string, stats: BackendStats): void {
     const { successCount, outcomes, releaseCounts } = stats;
     for (const [name, count] of releaseCounts ?? []) this.releaseCounts.push([pool, backend, name, count]);
+    for (const row of stats.kinds?.take(performance.now()) ?? []) this.kinds.push([pool, backend, ...row]);
     if (successCount > 0) this.attempts.push([pool, backend, 'success', successCount]);
     for (const [outcome, { attempts, retried, failed }] of outcomes ?? []) {
       if (attempts > 0) this.attempts.push([pool, backend, outcome, attempts]);

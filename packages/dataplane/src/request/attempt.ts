@@ -19,7 +19,7 @@ import { backendHead, writeRequestEnd } from './forward.ts';
 import { divert, type Hedge } from './hedge.ts';
 import { adaptToHttp10, missedBody } from './http10.ts';
 import { logRetried, noteAssigned, noteResponseHead, noteSent, observeLatency } from './log.ts';
-import { compareReleases } from './other-release.ts';
+import { triesOtherRelease } from './other-release.ts';
 import { beginAttempt, interruptAttempt, noteConnectFailure, recordBrokenResponse, recordHead } from './outcomes.ts';
 import { QueuedAttempt } from './queued-attempt.ts';
 import { ReplayBuffer } from './replay-buffer.ts';
@@ -167,7 +167,7 @@ export class Attempt extends QueuedAttempt implements UpstreamUser, QueuedReques
     }
     recordHead(exchange, head.status);
     if (this.hedge?.settle(head.status) === 'resumed') return true;
-    if (compareReleases(exchange, head) || afterStatus(exchange, head.status, this.#canReplay)) {
+    if (triesOtherRelease(exchange, head) || afterStatus(exchange, head.status, this.#canReplay)) {
       this.cancel();
       this.retry(false);
       return true;
@@ -216,6 +216,7 @@ export class Attempt extends QueuedAttempt implements UpstreamUser, QueuedReques
     const { sender } = this.#host;
     this.cancelTimer();
     recordHead(exchange, head.status);
+    exchange.trial?.responded(head, null);
     if (!sender.switchingHead(head) || !exchange.enter(STATE.tunneling)) return;
     this.#tunnel = new Tunnel(exchange, this, sender);
     exchange.client.startTunnel();

@@ -20,6 +20,7 @@ import type { CacheHooks } from './cache-hooks.ts';
 import type { Dedicated } from './client-history.ts';
 import type { ClientSide } from './client.ts';
 import type { HttpEngine } from './engine.ts';
+import type { ReleaseTrial } from './release-trial.ts';
 import { isLegal, STATE, type State, STATE_NAMES } from './states.ts';
 
 const CLIENT_CERTIFICATE = 'x-forwarded-client-cert';
@@ -147,6 +148,8 @@ export class Exchange implements RouteQuery {
   attemptStartedMs = 0;
   /** The status that the backend sent, or 0. Filters may give the client another. */
   attemptStatus = 0;
+  /** Null unless the attempt is at a pool with mixed releases. */
+  trial: ReleaseTrial | null = null;
   /** Why the attempt, or the wait for one, ended early. */
   interruption: { readonly reason: string; readonly phase: OutcomePhase } | null = null;
 

@@ -58,6 +58,7 @@ export function log(exchange: Exchange, bytesOut: number): void {
   if (isShared) counts.attempt(outcome);
   else if (attemptBackend !== null)
     stats.backend(attemptBackend.pool, attemptBackend.id).attempt(attemptOutcome(exchange));
+  exchange.trial?.end(attemptOutcome(exchange));
   const isFailure = outcome !== 'success' && OUTCOMES[outcome].isFailure;
   if (isFailure) counts.failed(outcome);
   if (route !== null) {
@@ -99,6 +100,7 @@ function countRetried(exchange: Exchange, { pool, id: backend }: Backend): void 
   const outcome = attemptOutcome(exchange);
   const counts = client.stats.backend(pool, backend);
   counts.attempt(outcome);
+  exchange.trial?.end(outcome);
   if (!OUTCOMES[outcome].isFailure) return;
   counts.retried(outcome);
   engine.retriedAttempts.report(() => {

@@ -1,5 +1,6 @@
 /** Tests which requests are tried on the other release during a deployment, and what is counted about them. */
 import { type MixedReleases, type PoolSpec, routeId, type RoutingSnapshot } from '@flotilla/shared';
+import { waitFor } from '@flotilla/shared/testing';
 import { describe, expect, it } from 'vitest';
 import { configuredSnapshot, PROTOCOLS, send, type SendOptions, startApp } from '../testing/configured-proxy.ts';
 import { startProxy } from '../testing/http-fixture.ts';
@@ -9,6 +10,8 @@ import { affinitySpec, backendSpec } from '../testing/snapshots.ts';
 /** A release has only the paths that begin with its name, such as `/old.js`. Status 0 closes the connection. */
 const startRelease = (name: string, missingStatus = 404) =>
   startApp(({ url = '' }, response) => {
+    response.setHeader('set-cookie', `session=${name}`);
+    if (url.endsWith('/hang')) return;
     if (url.startsWith(`/${name}`)) response.end(name);
     else if (missingStatus === 0) response.destroy();
     else response.writeHead(missingStatus, { 'content-type': 'text/html', location: '/login' }).end(`not in ${name}`);
@@ -21,7 +24,9 @@ async function sendTwice({ port }: InProcessProxy, path: string, options: SendOp
 }
 
 const countsOf = ({ stats }: InProcessProxy) =>
-  Object.fromEntries((stats.snapshot().releaseCounts ?? []).map(([, id, name, count]) => [`${id} ${name}`, count]));
+  Object.fromEntries(
+    (stats.snapshot().kinds ?? []).map(([, id, kind, result, count]) => [`${id} ${kind} ${result}`, count]),
+  );
 
 describe('in a pool with two releases', () => {
   const MIXED = { type: 'servers', pool: 'app', releases: [['b1']], leaving: [] } as const;
@@ -41,19 +46,18 @@ describe('in a pool with two releases', () => {
     return { proxy, old, fresh, attemptsCount: () => old.seen.length + fresh.seen.length };
   }
 
-  it.each(PROTOCOLS)('serves the files and pages of both releases over %s', async (protocol) => {
+  it.each(PROTOCOLS)('serves the files of both releases, but no page twice, over %s', async (protocol) => {
     const { proxy } = await deploying();
     expect(await sendTwice(proxy, '/old.js', { protocol })).toEqual(['200 old', '200 old']);
-    expect(await sendTwice(proxy, '/new/page', { protocol })).toEqual(['200 new', '200 new']);
+    expect(await sendTwice(proxy, '/new/page', { protocol })).toEqual(['200 new', '404 not in old']);
     expect(await sendTwice(proxy, '/new.css', { protocol, method: 'HEAD' })).toEqual(['200', '200']);
     expect(countsOf(proxy)).toEqual({
-      'b1 servedFiles': 2,
-      'b1 lostPages': 1,
-      'b1 lostFiles': 1,
-      'b1 excused4xx': 1,
-      'b2 servedFiles': 2,
-      'b2 lostFiles': 1,
-      'b2 excused4xx': 1,
+      'b1 GET /old.js served': 2,
+      'b2 GET /old.js lost': 1,
+      'b1 GET /new/page missing': 1,
+      'b2 GET /new/page served': 1,
+      'b1 HEAD /new.css lost': 1,
+      'b2 HEAD /new.css served': 2,
     });
   });
 
@@ -72,21 +76,27 @@ describe('in a pool with two releases', () => {
   });
 
   it.each([
-    ['/old-DiwrgTda.js', undefined],
-    ['/old/upload-1024x768.png', 1],
-  ])('counts %s as a lost image only if it is one', async (path, count) => {
-    const { proxy } = await deploying();
-    expect(await sendTwice(proxy, path)).toEqual(['200 old', '200 old']);
-    expect(countsOf(proxy)['b2 lostImages']).toBe(count);
+    ['has the file', '/old.js', 200, undefined],
+    ['lacks it too', '/favicon.ico', 404, ['session=new']],
+  ])('passes on no cookie of the other release if that %s', async (_, path, status, cookies) => {
+    const { proxy, old } = await deploying({ old: { state: 'draining' }, mixed: [{ ...MIXED, leaving: ['b1'] }] });
+    const response = await send(proxy.port, path);
+    expect([response.status, response.headers['set-cookie'], old.seen.length]).toEqual([status, cookies, 1]);
   });
 
-  it('finds a file among three releases, and tries each only once', async () => {
+  it('counts a request that hangs while it is still open', async () => {
+    const { proxy } = await deploying({ old: { state: 'draining' } });
+    void send(proxy.port, '/orders/17/hang').catch(() => null);
+    await waitFor('the count', () => countsOf(proxy)['b2 GET /orders/*/hang hung'] === 1);
+  });
+
+  it('finds a file among three releases, and tries each other one only once', async () => {
     const apps = await Promise.all(['one', 'one', 'two', 'three'].map((name) => startRelease(name)));
     const backends = apps.map(({ port }, slot) => backendSpec(`b${slot + 1}`, { port, slot }));
     const mixedReleases = [{ ...MIXED, releases: [['b1', 'b2'], ['b3']] }];
     const proxy = await startProxy([], { pool: { backends }, snapshot: { mixedReleases } });
     expect((await send(proxy.port, '/neither.js')).status).toBe(404);
-    expect(apps.flatMap(({ seen }) => seen)).toHaveLength(3);
+    expect(apps.flatMap(({ seen }) => seen)).toHaveLength(4);
     for (const name of ['one', 'two', 'three'])
       for (const _ of apps) expect((await send(proxy.port, `/${name}.js`)).text).toBe(name);
   });
@@ -97,9 +107,9 @@ describe('in a pool with two releases', () => {
   });
 
   it('tries the other release only once', async () => {
-    const { proxy, attemptsCount } = await deploying();
+    const { proxy, old, fresh } = await deploying();
     expect((await send(proxy.port, '/neither.js')).status).toBe(404);
-    expect(attemptsCount()).toBe(2);
+    expect([old.seen.length, fresh.seen.length].toSorted((a, b) => a - b)).toEqual([1, 2]);
   });
 
   it.each<[string, Options, SendOptions]>([
@@ -117,10 +127,22 @@ describe('in a pool with two releases', () => {
     expect(attemptsCount()).toBe(1);
   });
 
-  it('counts refused writes, also outside a deployment', async () => {
-    const { proxy } = await deploying({ mixed: [], newStatus: 403 });
+  it.each([
+    ['/neither.json', {}],
+    ['/logout', { 'sec-fetch-dest': 'image' }],
+  ])('does not take %s for a static file', async (path, headers) => {
+    const { proxy, attemptsCount } = await deploying();
+    await send(proxy.port, path, { headers });
+    expect(attemptsCount()).toBe(1);
+  });
+
+  it.each<[Options, object]>([
+    [{}, { 'b1 POST /old served': 1, 'b2 POST /old refused': 1 }],
+    [{ mixed: [] }, {}],
+  ])('counts kinds only while releases are mixed (%j)', async (options, expected) => {
+    const { proxy } = await deploying({ ...options, newStatus: 403 });
     await sendTwice(proxy, '/old', { method: 'POST' });
-    expect(countsOf(proxy)).toEqual({ 'b1 writes': 1, 'b2 writes': 1, 'b2 refusedWrites': 1 });
+    expect(countsOf(proxy)).toEqual(expected);
   });
 
   it.each([
@@ -184,7 +206,7 @@ describe('in a shift', () => {
   });
 
   it.each([
-    ['on the shifted route', SPLIT, {}, 2],
+    ['on the shifted route', SPLIT, {}, 3],
     ['on another site with the same pool', SPLIT, { host: 'other.test' }, 1],
     ['with a filter for one pool', { ...SPLIT, filters: [{ type: 'compress', forPool: 'old' }] }, {}, 1],
   ])('tries one or both pools %s', async (_, route, headers, count) => {

@@ -1,78 +1,40 @@
 /**
- * During a deployment, a page of one release asks for files that only that release has. A GET that one release cannot
- * serve is therefore tried once on the other. This file also counts the responses by which the releases are compared.
+ * During a deployment, a page of one release asks for static files that only that release has. A file that one release
+ * lacks is therefore requested from the other. Pages and API calls never are, because they may have effects.
  */
-import { isMissingFile, isSamePage, type MixedReleases, type ReleaseCounter, routeSplit } from '@flotilla/shared';
+import { isFilePath, isMissingFile, type MixedReleases, routeSplit } from '@flotilla/shared';
 import type { ResponseHead } from '../message/head.ts';
 import { countersOf } from '../metrics/route-counters.ts';
 import type { Backend, Pool } from '../routing/table.ts';
 import type { Exchange } from './exchange.ts';
 
-const FILE_PATH = /\.([cm]?js|css|map|json|wasm|woff2?|[ot]tf|png|jpe?g|gif|svg|webp|avif|ico)$/i;
-const IMAGE_PATH = /\.(png|jpe?g|gif|svg|webp|avif|ico)$/i;
 /** A deployment that follows an interrupted one has three releases. */
 const RELEASES_MAX_COUNT = 3;
-const FILE_DESTINATIONS = new Set(['script', 'style', 'worker', 'font', 'image']);
+/** Images are not among these, because a page can load any URL as one, such as a counter or a logout. */
+const FILE_DESTINATIONS = new Set(['script', 'style', 'worker', 'font']);
 
 /** Takes the head of a backend's response. Returns true if the request must be sent again, to `exchange.backend`. */
-export function compareReleases(exchange: Exchange, response: ResponseHead): boolean {
-  const { method } = exchange.head;
-  if (method !== 'GET' && method !== 'HEAD') {
-    if (method === 'OPTIONS') return false;
-    count(exchange, 'writes');
-    if (isClientError(response.status)) count(exchange, 'refusedWrites');
-    return false;
-  }
-  const { mixedReleases } = exchange.engine.context.table();
-  const hasDetoured = exchange.selector.detourBackends !== null;
-  if (mixedReleases.size === 0 && !hasDetoured) return false;
-  const mixed = mixedReleases.get(exchange.pool?.spec.name ?? '');
-  return (mixed !== undefined || hasDetoured) && compareRead(exchange, response, mixed ?? []);
-}
-
-function compareRead(exchange: Exchange, response: ResponseHead, mixed: readonly MixedReleases[]): boolean {
-  const { selector } = exchange;
+export function triesOtherRelease(exchange: Exchange, response: ResponseHead): boolean {
+  const { trial, selector, engine, pool, path } = exchange;
+  if (trial === null && selector.detouredFrom === null) return false;
   const { status } = response;
-  const isFile = asksForFile(exchange);
   const [contentType, location] = [response.field('content-type'), response.field('location')];
-  const isMissing = isFile ? isMissingFile(exchange.path, { status, contentType, location }) : status === 404;
-  const isServed = !isMissing && (status < 300 || status === 304);
+  const isFile = asksForFile(exchange);
+  const isMissing = isFile && isMissingFile(path, { status, contentType, location });
+  const isServed = isFile && !isMissing && (status < 300 || status === 304);
+  trial?.responded(response, isServed ? 'served' : isMissing ? 'missing' : null);
+  const mixed = engine.context.table().mixedReleases.get(pool?.spec.name ?? '') ?? [];
   const other = isMissing && mayRepeat(exchange) ? findOther(exchange, mixed) : null;
-  const { detouredFrom } = selector;
-  if (isServed && isFile) count(exchange, 'servedFiles');
-  if (isServed && isFile && asksForImage(exchange)) {
-    count(exchange, 'servedImages');
-    if (detouredFrom !== null) count(exchange, 'lostImages', detouredFrom);
-  }
-  if (isServed && detouredFrom !== null) count(exchange, isFile ? 'lostFiles' : 'lostPages', detouredFrom);
-  if (isClientError(status) && (selector.detourBackends !== null || (isFile && isMissing)))
-    count(exchange, 'excused4xx');
-  if (redirectsToSamePage(exchange, response)) count(exchange, 'excusedRedirects');
   if (other !== null) selector.beginDetour(other.pool, other.backend);
-  // An error of the other release must not replace a plain 404.
-  return other !== null || (status >= 500 && selector.endDetour());
-}
-
-const isClientError = (status: number): boolean => status >= 400 && status < 500;
-
-function count({ client, attemptBackend }: Exchange, name: ReleaseCounter, backend = attemptBackend): void {
-  if (backend !== null) client.stats.backend(backend.pool, backend.id).countForRelease(name);
+  // Any other response than the file comes from the client's own server, which knows its session.
+  return other !== null || (!isServed && selector.endDetour());
 }
 
 /** A wiki has pages such as `/Node.js`, which a browser requests as HTML. */
 function asksForFile({ head, path }: Exchange): boolean {
+  if (head.method !== 'GET' && head.method !== 'HEAD') return false;
   if (FILE_DESTINATIONS.has(head.field('sec-fetch-dest') ?? '')) return true;
-  return FILE_PATH.test(path) && head.field('accept')?.includes('text/html') !== true;
-}
-
-const asksForImage = ({ head, path }: Exchange): boolean =>
-  IMAGE_PATH.test(path) || head.field('sec-fetch-dest') === 'image';
-
-function redirectsToSamePage({ host, path }: Exchange, response: ResponseHead): boolean {
-  const location = response.status >= 300 && response.status < 400 ? response.field('location') : undefined;
-  const from = location === undefined ? null : URL.parse(`http://${host || 'host'}${path}`);
-  const to = from === null ? null : URL.parse(location ?? '', from.href);
-  return from !== null && to !== null && isSamePage(from, to);
+  return isFilePath(path) && head.field('accept')?.includes('text/html') !== true;
 }
 
 /** With strict affinity or connection-based authentication, only one backend may ever see the client. */
@@ -117,8 +79,7 @@ function candidatesIn(pool: Pool, releases: MixedReleases, exchange: Exchange): 
   const isOther = (backend: Backend): boolean =>
     !tried.has(releaseOf(backend)) && backend.spec.priority === first.spec.priority;
   const others = inService.filter(isOther);
-  // The 404 responses of an API never end, and would keep a draining server busy.
-  if (others.length > 0 || !asksForFile(exchange)) return others;
+  if (others.length > 0) return others;
   return releases.leaving
     .flatMap((id) => pool.backend(id) ?? [])
     .filter((backend) => isOther(backend) && pool.grade(backend).keepsSessions);

@@ -9,6 +9,7 @@ import { ERROR, type HttpError } from '../message/errors.ts';
 import { outcomeOf, outcomeOfStatus } from '../upstream/ending.ts';
 import { recordOutcome } from '../upstream/outcome.ts';
 import type { Exchange } from './exchange.ts';
+import { ReleaseTrial } from './release-trial.ts';
 import { isResponseDue, wantsEvents } from './route-counts.ts';
 import { STATE } from './states.ts';
 
@@ -19,9 +20,14 @@ const DEADLINE_SEEN_RATIO = 0.5;
 // ---- events of an attempt ----
 
 export function beginAttempt(exchange: Exchange): void {
-  exchange.attemptBackend = exchange.backend;
+  const { backend } = exchange;
+  const { context } = exchange.engine;
+  exchange.attemptBackend = backend;
   // V8 would allocate memory for a fraction.
-  exchange.attemptStartedMs = Math.floor(exchange.engine.context.timers.nowMs);
+  exchange.attemptStartedMs = Math.floor(context.timers.nowMs);
+  const { mixedReleases } = context.table();
+  if (mixedReleases.size > 0 && backend !== null && mixedReleases.has(backend.pool))
+    exchange.trial ??= new ReleaseTrial(exchange, backend);
 }
 
 /** Balancing learns of a response at its head, because its body may last for hours. */
@@ -70,7 +76,8 @@ export function endSteering(exchange: Exchange): void {
 }
 
 export function forgetAttempt(exchange: Exchange): void {
-  exchange.attemptBackend = exchange.interruption = null;
+  exchange.trial?.end(null);
+  exchange.attemptBackend = exchange.interruption = exchange.trial = null;
   exchange.attemptStatus = 0;
 }
 

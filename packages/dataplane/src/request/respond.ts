@@ -26,9 +26,12 @@ export function responseFields(exchange: Exchange, head: ResponseHead): Field[] 
   const { engine, route } = exchange;
   const edits = route === null ? null : routeEdits(route.spec).response;
   const names = droppedNames(head, edits === null ? NO_EDITS : edits.drop);
-  const fields = withoutFields(head.fields, names, head.status === 204 ? NO_LENGTH_MASK : MASK);
+  // A server of the other release does not know the client's session, and must neither replace it nor get it.
+  const isOwn = exchange.selector.detouredFrom === null;
+  const received = isOwn ? head.fields : head.fields.filter((field) => !field.isNamed('set-cookie'));
+  const fields = withoutFields(received, names, head.status === 204 ? NO_LENGTH_MASK : MASK);
   if (edits !== null) for (const field of edits.add) fields.push(field);
-  addSession(exchange, head, fields);
+  if (isOwn) addSession(exchange, head, fields);
   if (!head.has(FIELD.date)) fields.push(engine.dateField());
   if (edits?.hidesRequestId !== true) addRequestId(exchange, head, fields);
   return fields;

@@ -94,6 +94,9 @@ export const PoolOutcomesSchema = object({
           backend: string(),
           counts: map(integer(), 'Ended attempts by outcome, since the node started. A count falls only at a restart.'),
           releaseCounts: optional(map(integer(), 'Internal: further counts with which releases are compared.')),
+          kinds: optional(
+            map(map(integer()), 'Internal: recent results by kind of request, while releases are mixed.'),
+          ),
         }),
         'Backends without attempts are omitted.',
       ),

@@ -24,30 +24,39 @@ interface MixedPools {
 export type MixedReleases = MixedServers | MixedPools;
 
 /**
- * Counters of a backend that refine its outcomes. The first two are always counted, and the others only while its pool
- * has mixed releases.
+ * How an attempt at a pool with mixed releases has ended. Each is counted by its kind, such as `POST /cart`.
  *
- * | name | counts |
+ * | result | meaning |
  * |---|---|
- * | `writes` | responses to other methods than GET and HEAD |
- * | `refusedWrites` | those of them that were a 4xx |
- * | `servedFiles` | scripts, style sheets, images and fonts that it has served |
- * | `lostFiles` | such files that it lacked and the other release served |
- * | `servedImages`, `lostImages` | the images among `servedFiles` and `lostFiles` |
- * | `lostPages` | other requests to which it responded with 404, and which the other release served |
- * | `excused4xx` | 4xx responses to second attempts, and for missing files |
- * | `excusedRedirects` | redirects that change only the query or the scheme |
+ * | `served`, `slow` | it has worked, within a second or later |
+ * | `redirected` | it was sent to another page within a second |
+ * | `failed`, `refused`, `missing` | an error of the backend, a 4xx, or a 404 for anything but a static file |
+ * | `hung` | it was still open after three seconds. Its end is counted too |
+ * | `abandoned` | the client left before the response |
+ * | `lost` | a static file was missing, and the other release has served it |
  */
-export type ReleaseCounter =
-  | 'writes'
-  | 'refusedWrites'
-  | 'servedFiles'
-  | 'lostFiles'
-  | 'servedImages'
-  | 'lostImages'
-  | 'lostPages'
-  | 'excused4xx'
-  | 'excusedRedirects';
+export const KIND_RESULTS = [
+  'served',
+  'slow',
+  'redirected',
+  'failed',
+  'refused',
+  'missing',
+  'hung',
+  'abandoned',
+  'lost',
+] as const;
+export type KindResult = (typeof KIND_RESULTS)[number];
+
+/**
+ * Further counts of such a pool: the static files that a backend has served, and the responses that commands and leaders
+ * of earlier versions must not hold against it, which are 4xx for static files, and redirects to the same page.
+ */
+export type ReleaseCounter = 'servedFiles' | 'excused4xx' | 'excusedRedirects';
+
+export const IMAGE_PATH = /\.(png|jpe?g|gif|svg|webp|avif|ico)$/i;
+export const isFilePath = (path: string): boolean =>
+  /\.([cm]?js|css|map|wasm|woff2?|[ot]tf)$/i.test(path) || IMAGE_PATH.test(path);
 
 const SCRIPT_PATH = /\.([cm]?js|css)($|[?#])/i;
 

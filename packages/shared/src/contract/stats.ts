@@ -1,7 +1,7 @@
 /** The traffic counters that proxy threads report to the control thread. */
 import type { Evidence } from '../evidence.ts';
 import type { OutcomeName } from '../outcomes.ts';
-import type { ReleaseCounter } from './releases.ts';
+import type { KindResult, ReleaseCounter } from './releases.ts';
 
 /** Counters since the thread started. The control thread sums them across threads for Prometheus. */
 export interface ProxyStats {
@@ -38,6 +38,14 @@ export interface ProxyStats {
   /** Ended attempts. A backend can have several rows for one outcome. */
   readonly attempts?: readonly (readonly [pool: string, backend: string, outcome: OutcomeName, count: number])[];
   readonly releaseCounts?: readonly (readonly [pool: string, backend: string, name: ReleaseCounter, count: number])[];
+  /** A kind is forgotten some time after its last request. */
+  readonly kinds?: readonly (readonly [
+    pool: string,
+    backend: string,
+    kind: string,
+    result: KindResult,
+    count: number,
+  ])[];
   /** The failures that clients saw, and the failed attempts that were retried. */
   readonly failures?: readonly (readonly [
     listener: string,
@@ -75,6 +83,7 @@ export function joinStats(parts: readonly ProxyStats[]): ProxyStats {
     errors: parts.flatMap((part) => part.errors),
     attempts: parts.flatMap((part) => part.attempts ?? []),
     releaseCounts: parts.flatMap((part) => part.releaseCounts ?? []),
+    kinds: parts.flatMap((part) => part.kinds ?? []),
     failures: parts.flatMap((part) => part.failures ?? []),
     pruned: parts.flatMap((part) => part.pruned ?? []),
     drops: parts.flatMap((part) => part.drops ?? []),

@@ -1,118 +1,54 @@
 /** Adds up the real attempts at the backends of one pool, apart for the previous and the new release. Time is a parameter. */
 import type { ClusterCondition, PoolOutcomes } from '../api/index.ts';
-import type { ReleaseCounter } from '../contract/index.ts';
-import { type Avoidance, Avoidances, RISE_MS } from '../harm-rule.ts';
+import type { KindResult } from '../contract/index.ts';
+import { pathPattern } from '../evidence.ts';
+import { type Avoidance, Avoidances, type Bin, type Counts, NO_COUNTS, RISE_MS, sum } from '../harm-rule.ts';
 import { isOutcomeName, OUTCOMES } from '../outcomes.ts';
+import * as kinds from './kinds.ts';
 
-/** Over this time, the requests that stay open at old servers show what is normal, as with WebSockets and long polls. */
-const USUAL_OPEN_MS = 2_000;
-const SAMPLE_GAP_MAX_MS = 2_000;
+type Report = PoolOutcomes['nodes'][number]['backends'][number];
+type Numbers = Readonly<Record<string, number>>;
 
-export interface Tally extends Readonly<Record<ReleaseCounter, number>> {
-  readonly requests: number;
-  readonly errors: number;
-  readonly '4xx': number;
-  readonly redirects: number;
-  /** Attempts that the client has ended. They are not part of `requests`, because they prove no release sound. */
-  readonly abandoned: number;
-  /** The part of `requests` that are streams which Flotilla has closed, mostly in a drain. */
-  readonly closed: number;
+/** Without kinds, this many open requests hang if none ends. */
+const STUCK_MIN_COUNT = 3;
+
+/** What a backend has done between two samples. */
+interface Growth {
+  counts: Counts;
+  readonly kinds: [kind: string, results: kinds.Results][];
 }
 
-export interface TallyBin extends Tally {
-  readonly atMs: number;
+interface Release {
+  total: Counts;
+  /** For the previous release, only those of its last `RISE_MS`. For the new one, without the errors of excused kinds. */
+  bins: Bin[];
 }
 
-export const NO_TALLY: Tally = {
-  requests: 0,
-  errors: 0,
-  '4xx': 0,
-  redirects: 0,
-  abandoned: 0,
-  closed: 0,
-  writes: 0,
-  refusedWrites: 0,
-  servedFiles: 0,
-  lostFiles: 0,
-  servedImages: 0,
-  lostImages: 0,
-  lostPages: 0,
-  excused4xx: 0,
-  excusedRedirects: 0,
-};
-
-const TALLY_FIELDS = Object.keys(NO_TALLY) as (keyof Tally)[];
-
-export function addTallies(a: Tally, b: Tally): Tally {
-  const total = { ...NO_TALLY };
-  for (const field of TALLY_FIELDS) total[field] = a[field] + b[field];
-  return total;
-}
-
-/** `name` is an outcome or a `ReleaseCounter`. An attempt that the proxy has ended shows nothing about the backend. */
-function tallyOf(name: string, count: number): Tally {
-  if (Object.hasOwn(NO_TALLY, name)) return { ...NO_TALLY, [name]: count };
-  // The hedged requests of a cold start would look like an outage. Slowness that lasts shows as an avoidance.
-  if (name === 'upstream-stalled' || !isOutcomeName(name)) return NO_TALLY;
-  if (name === 'client-abort') return { ...NO_TALLY, abandoned: count };
-  const { fault, phase } = OUTCOMES[name];
-  if (fault === 'backend') return { ...NO_TALLY, requests: count, errors: count };
-  if (phase !== 'done' && phase !== 'stream') return NO_TALLY;
-  return {
-    ...NO_TALLY,
-    requests: count,
-    '4xx': fault === 'client' ? count : 0,
-    redirects: name === 'redirect' ? count : 0,
-    closed: name === 'stream-closed' ? count : 0,
-  };
-}
-
-/** The requests that have stayed open through a period. */
-export interface Backlog {
-  /** The lowest number of open requests. They need not be the same ones throughout. */
-  readonly standing: number;
-  /** The same number if no request at all has ended meanwhile, and otherwise 0. */
-  readonly stuck: number;
-}
-
-interface Sample {
-  readonly atMs: number;
-  readonly open: ReadonlyMap<string, number>;
-  readonly ended: ReadonlyMap<string, Tally>;
-}
-
-export interface Renewed {
-  readonly sinceMs: number;
-  readonly bins: TallyBin[];
-}
-
-interface Old {
-  readonly total: Tally;
-  readonly backlog: Backlog;
-  /** The last `RISE_MS` for which the backend had the previous release. */
-  readonly bins: readonly TallyBin[];
-}
-
-type CountsByBackend = ReadonlyMap<string, Readonly<Record<string, number>>>;
+type Renewed = Release & { readonly sinceMs: number; readonly kinds: kinds.Histories };
 
 export class PoolTraffic {
   /** The backends that have returned with the new release, in that order. */
   readonly renewed = new Map<string, Renewed>();
+  /** Values of `--accept`, including pages. */
+  readonly accepted: readonly string[];
+  /** Whether any request has been seen since the first sample. */
+  hasTraffic = false;
+  readonly histories: Record<'old' | 'renewed', kinds.Histories> = { old: new Map(), renewed: new Map() };
+  readonly #acceptedPaths: ReadonlySet<string>;
   /** The backends that do not count as old, because they are being deployed or may have a broken release. */
   readonly #excluded = new Set<string>();
-  readonly #byNode = new Map<string, CountsByBackend>();
-  readonly #old = new Map<string, Old>();
+  readonly #byNode = new Map<string, ReadonlyMap<string, Report>>();
+  readonly #old = new Map<string, Release>();
   /** What the nodes had counted before the first sample. */
-  readonly #earlier = new Map<string, Tally>();
+  readonly #earlier = new Map<string, Counts>();
   readonly #avoidances = new Avoidances();
   /** The reasons for which nodes have avoided each backend while it had the previous release. */
   readonly #oldReasons = new Map<string, Set<string | null>>();
-  #samples: Sample[] = [];
-  #hasTraffic = false;
 
-  /** Whether any request has been seen since the first sample. */
-  get hasTraffic(): boolean {
-    return this.#hasTraffic;
+  constructor(accepted: readonly string[] = []) {
+    this.accepted = accepted;
+    const pages = accepted.filter((text) => text.includes('/'));
+    this.#acceptedPaths = new Set(pages.map((text) => pathPattern(URL.parse(text, 'http://host')?.pathname ?? text)));
   }
 
   /** Stops counting for a backend. What it has done so far remains part of the baseline. */
@@ -122,41 +58,61 @@ export class PoolTraffic {
 
   /** Starts counting for the new release. A replacement has had that release since it appeared. */
   renew(id: string, nowMs: number): void {
-    if (!this.#excluded.has(id)) {
-      this.#old.delete(id);
-      this.#earlier.delete(id);
-      this.#oldReasons.delete(id);
-    }
+    if (!this.#excluded.has(id)) for (const map of [this.#old, this.#earlier, this.#oldReasons]) map.delete(id);
     this.#excluded.add(id);
-    this.renewed.set(id, { sinceMs: nowMs, bins: [] });
+    this.renewed.set(id, { sinceMs: nowMs, kinds: new Map(), total: NO_COUNTS, bins: [] });
   }
 
+  /** `open` has the open requests of each backend. Those that are reported as `pool/backend` count as one, by their pool. */
   add({ nodes }: PoolOutcomes, open: ReadonlyMap<string, number>, atMs: number): void {
-    const ended = new Map<string, Tally>();
-    for (const { id: node, error, backends } of nodes) {
-      if (error !== null) continue;
+    const growths = new Map<string, Growth>();
+    const growthOf = (id: string) => growths.getOrInsert(id, { counts: NO_COUNTS, kinds: [] });
+    for (const { id: node, backends } of nodes.filter(({ error }) => error === null)) {
       const previous = this.#byNode.get(node);
-      const current = new Map(backends.map((each) => [each.backend, { ...each.counts, ...each.releaseCounts }]));
-      this.#byNode.set(node, current);
-      for (const [backend, counts] of current) {
+      this.#byNode.set(node, new Map(backends.map((report) => [report.backend, report])));
+      for (const report of backends) {
+        const [backend = ''] = report.backend.split('/');
         if (previous === undefined && this.#excluded.has(backend)) continue;
-        const into = previous === undefined ? this.#earlier : ended;
-        into.set(backend, addTallies(into.get(backend) ?? NO_TALLY, growthOf(previous?.get(backend) ?? {}, counts)));
+        const [growth, added] = [growthOf(backend), growthBetween(previous?.get(report.backend), report)];
+        growth.kinds.push(...added.kinds);
+        if (previous !== undefined) growth.counts = sum(growth.counts, added.counts);
+        else this.#earlier.set(backend, sum(this.#earlier.get(backend) ?? NO_COUNTS, added.counts));
+        this.hasTraffic ||= previous !== undefined && added.kinds.length > 0;
       }
     }
-    const firstKept = this.#samples.findLastIndex((sample) => sample.atMs <= atMs - RISE_MS);
-    this.#samples = [...this.#samples.slice(Math.max(0, firstKept)), { atMs, open, ended }];
-    for (const id of new Set([...ended.keys(), ...open.keys()])) {
-      const tally = ended.get(id) ?? NO_TALLY;
-      const hasEnded = tally.requests + tally.abandoned > 0;
-      this.#hasTraffic ||= hasEnded || (open.get(id) ?? 0) > 0;
-      if (hasEnded) this.renewed.get(id)?.bins.push({ ...tally, atMs });
-      if (this.#excluded.has(id)) continue;
-      const old = this.#old.get(id);
-      const backlog = larger(old?.backlog ?? NO_BACKLOG, this.backlog(id, USUAL_OPEN_MS));
-      const bins = [...(old?.bins.filter((bin) => bin.atMs > atMs - RISE_MS) ?? []), { ...tally, atMs }];
-      this.#old.set(id, { total: addTallies(old?.total ?? NO_TALLY, tally), backlog, bins });
+    for (const [id, count] of open) {
+      this.hasTraffic ||= count > 0;
+      const isStuck = count >= STUCK_MIN_COUNT && growthOf(id).kinds.length === 0 && !this.hasKinds;
+      if (isStuck) growthOf(id).kinds.push([kinds.ALL, { ...kinds.NO_RESULTS, hung: 1 }]);
     }
+    for (const [id, growth] of growths) if (!this.#excluded.has(id)) this.#addOld(id, growth, atMs);
+    for (const [id, renewed] of this.renewed) this.#addNew(renewed, growthOf(id), atMs);
+  }
+
+  #addOld(id: string, growth: Growth, atMs: number): void {
+    const old = this.#old.getOrInsert(id, { total: NO_COUNTS, bins: [] });
+    old.total = sum(old.total, growth.counts);
+    old.bins = [...old.bins.filter((bin) => bin.atMs > atMs - RISE_MS), { ...growth.counts, atMs }];
+    const judged = growth.kinds.filter(([kind]) => !this.#acceptedPaths.has(kinds.pathOf(kind)));
+    kinds.record(this.histories.old, judged, atMs);
+  }
+
+  /** What the previous release has never served, such as the odd requests of a bot, is no fault of the new one. */
+  #addNew(renewed: Renewed, { counts, kinds: added }: Growth, atMs: number): void {
+    const isExcused = ([kind, results]: Growth['kinds'][number]): boolean => {
+      if (this.#acceptedPaths.has(kinds.pathOf(kind))) return true;
+      const before = kinds.isExact(kind) ? this.histories.old.get(kind) : undefined;
+      return before !== undefined && !kinds.hasWorked(before.total) && !kinds.hasWorked(results);
+    };
+    const { excused = [], judged = [] } = Object.groupBy(added, (entry) => (isExcused(entry) ? 'excused' : 'judged'));
+    for (const histories of [renewed.kinds, this.histories.renewed]) kinds.record(histories, judged, atMs);
+    if (counts.requests === 0) return;
+    const excusedCount = Math.min(
+      counts.errors,
+      excused.reduce((total, [, { failed }]) => total + failed, 0),
+    );
+    renewed.total = sum(renewed.total, counts);
+    renewed.bins.push({ requests: counts.requests - excusedCount, errors: counts.errors - excusedCount, atMs });
   }
 
   /** Takes what the nodes report now about the backends that they avoid or limit. */
@@ -174,59 +130,70 @@ export class PoolTraffic {
     );
   }
 
-  /** The recent bins of each backend that still has the previous release. */
-  get remainingOld(): (readonly TallyBin[])[] {
-    return [...this.#old].flatMap(([id, { bins }]) => (this.#excluded.has(id) ? [] : [bins]));
+  /** False for TCP and UDP, and if the nodes are too old to report kinds. */
+  get hasKinds(): boolean {
+    return this.#byNode.values().some((reports) => reports.values().some((report) => report.kinds !== undefined));
+  }
+
+  get hasOldServers(): boolean {
+    return this.#old.keys().some((id) => !this.#excluded.has(id));
   }
 
   /** All attempts that the nodes have counted for a backend. */
   attempts(id: string): number {
-    const counts = this.#byNode.values().flatMap((backends) => Object.entries(backends.get(id) ?? {}));
-    return counts.reduce((total, [name, count]) => total + (Object.hasOwn(NO_TALLY, name) ? 0 : count), 0);
+    const counts = this.#byNode.values().flatMap((reports) => Object.values(reports.get(id)?.counts ?? {}));
+    return counts.reduce((total, count) => total + count, 0);
   }
 
   /** What the previous release has done since the first sample. */
-  get oldTotal(): Tally {
-    return this.#old.values().reduce((total, old) => addTallies(total, old.total), NO_TALLY);
+  get oldTotal(): Counts {
+    return this.#old.values().reduce((total, old) => sum(total, old.total), NO_COUNTS);
   }
 
-  get earlierTotal(): Tally {
-    return this.#earlier.values().reduce(addTallies, NO_TALLY);
+  get newTotal(): Counts {
+    return this.renewed.values().reduce((total, renewed) => sum(total, renewed.total), NO_COUNTS);
+  }
+
+  get earlierTotal(): Counts {
+    return this.#earlier.values().reduce(sum, NO_COUNTS);
   }
 
   /** What the previous release has done lately, in order. These bins remain when its last server has gone. */
-  get oldBins(): TallyBin[] {
+  get oldBins(): Bin[] {
     return [...this.#old.values()].flatMap(({ bins }) => bins).sort((a, b) => a.atMs - b.atMs);
-  }
-
-  /** The largest backlog that a backend has had with the previous release. */
-  get oldBacklog(): Backlog {
-    return this.#old.values().reduce((largest, { backlog }) => larger(largest, backlog), NO_BACKLOG);
-  }
-
-  /** Returns the backlog of the last `forMs`, or none if the samples do not cover that time. */
-  backlog(id: string, forMs: number): Backlog {
-    const fromMs = (this.#samples.at(-1)?.atMs ?? 0) - forMs;
-    const first = this.#samples.findLastIndex(({ atMs }) => atMs <= fromMs);
-    const samples = this.#samples.slice(first);
-    if (first < 0 || samples.length <= forMs / SAMPLE_GAP_MAX_MS) return NO_BACKLOG;
-    const standing = Math.min(...samples.map(({ open }) => open.get(id) ?? 0));
-    const hasProgress = samples.slice(1).some(({ ended }) => (ended.get(id)?.requests ?? 0) > 0);
-    return { standing, stuck: hasProgress ? 0 : standing };
   }
 }
 
-const NO_BACKLOG: Backlog = { standing: 0, stuck: 0 };
+/** An attempt that the proxy has ended shows nothing about the backend. */
+function resultOf(name: string): KindResult | null {
+  // The hedged requests of a cold start would look like an outage. Slowness that lasts shows as an avoidance.
+  if (name === 'upstream-stalled' || name === 'stream-closed' || !isOutcomeName(name)) return null;
+  if (name === 'client-abort') return 'abandoned';
+  const { fault, phase } = OUTCOMES[name];
+  if (fault === 'backend') return 'failed';
+  if (phase !== 'done' && phase !== 'stream') return null;
+  return fault === 'client' ? 'refused' : name === 'redirect' ? 'redirected' : 'served';
+}
 
-const larger = (a: Backlog, b: Backlog): Backlog => ({
-  standing: Math.max(a.standing, b.standing),
-  stuck: Math.max(a.stuck, b.stuck),
-});
-
-/** A count that has fallen means that the node has restarted, so that all its counts are new. */
-function growthOf(before: Readonly<Record<string, number>>, now: Readonly<Record<string, number>>): Tally {
-  const hasRestarted = Object.entries(before).some(([name, count]) => (now[name] ?? 0) < count);
-  return Object.entries(now)
-    .map(([name, count]) => tallyOf(name, count - (hasRestarted ? 0 : (before[name] ?? 0))))
-    .reduce(addTallies, NO_TALLY);
+/** A count of outcomes that has fallen means that the node has restarted, so that all its counts are new. */
+function growthBetween(previous: Report | undefined, now: Report): Growth {
+  const hasRestarted = Object.entries(previous?.counts ?? {}).some(([name, count]) => (now.counts[name] ?? 0) < count);
+  const before = hasRestarted ? undefined : previous;
+  const grown = (a: Numbers = {}, b: Numbers = {}, name: string): number =>
+    Math.max(0, (b[name] ?? 0) - (a[name] ?? 0));
+  const all = kinds.resultsFrom((result) =>
+    Object.keys(now.counts).reduce(
+      (total, name) => total + (resultOf(name) === result ? grown(before?.counts, now.counts, name) : 0),
+      0,
+    ),
+  );
+  const byKind = Object.entries(now.kinds ?? {}).map(([kind, counts]): Growth['kinds'][number] => [
+    kind,
+    kinds.resultsFrom((result) => grown(before?.kinds?.[kind], counts, result)),
+  ]);
+  const reported: Growth['kinds'] = now.kinds === undefined ? [[kinds.ALL, all]] : byKind;
+  return {
+    counts: { requests: all.served + all.redirected + all.refused + all.failed, errors: all.failed },
+    kinds: reported.filter(([, results]) => Object.values(results).some((count) => count > 0)),
+  };
 }

@@ -1,60 +1,8 @@
-/** Tests the verdict on real requests, with generated counts and virtual time. */
+/** Tests the verdict on the outcomes of all requests together, which is all that TCP pools and older nodes report. */
 import { expect, it } from 'vitest';
-import type { ClusterCondition } from '../api/index.ts';
+import { type Counts, type Load, SampledPool as Pool } from '../testing/sampled-pool.ts';
 import { PoolTraffic } from './pool-traffic.ts';
-import { decide, hasOldFailed, inspect, type LastOld, totalOf } from './traffic-verdict.ts';
-
-const TICK_MS = 500;
-type Counts = Record<string, number>;
-/** What ends at each backend in one tick, and under `open`, what is open there. `errors` or `slow` make it avoided. */
-type Load = (tick: number) => Record<string, Counts>;
-
-class Pool {
-  readonly traffic = new PoolTraffic();
-  readonly #counts: Record<string, Counts> = {};
-  #nowMs = 0;
-
-  constructor() {
-    this.tick({});
-  }
-
-  tick(load: ReturnType<Load>): void {
-    const open = new Map<string, number>();
-    const conditions = new Map<string, ClusterCondition['nodes']>();
-    for (const [id, { open: openCount = 0, errors, slow, ...ended }] of Object.entries(load)) {
-      open.set(id, openCount);
-      if (errors || slow)
-        conditions.set(id, [{ node: 'n1', avoided: slow ? 'slow' : 'errors', badAgoMs: 0, limit: null }]);
-      const counts = (this.#counts[id] ??= {});
-      for (const [name, count] of Object.entries(ended)) counts[name] = (counts[name] ?? 0) + count;
-    }
-    const backends = Object.entries(this.#counts).map(([backend, counts]) => ({ backend, counts: { ...counts } }));
-    this.traffic.add({ nodes: [{ id: 'n1', error: null, backends }] }, open, (this.#nowMs += TICK_MS));
-    this.traffic.addConditions(conditions, this.#nowMs);
-  }
-
-  get hasOldFailed(): boolean {
-    return hasOldFailed(this.traffic, this.#nowMs);
-  }
-
-  /** Returns a server with the new release, and watches until there is a decision. To continue, `watchMs` must also pass. */
-  deploy(id: string, load: Load, { accepted = [] as string[], lastOld = null as LastOld, watchMs = 0 } = {}) {
-    const { traffic } = this;
-    traffic.exclude(id);
-    traffic.renew(id, this.#nowMs);
-    for (let tick = 1; ; tick++) {
-      this.tick(load(tick));
-      const isBeforeLast = lastOld !== null;
-      const findings = inspect(traffic, { latest: [id], isHttp: true, accepted, isBeforeLast, nowMs: this.#nowMs });
-      const isEnough = totalOf([traffic.renewed.get(id)!]).requests >= 20;
-      const waitedMs = tick * TICK_MS;
-      const decision = decide(findings, { isEnough, hasTraffic: traffic.hasTraffic, lastOld, waitedMs });
-      if (decision === 'wait' || (decision === 'continue' && waitedMs < watchMs)) continue;
-      const result = decision === 'continue' ? decision : `${decision[0]?.accept} ${decision[0]?.backends.join()}`;
-      return `${result} after ${waitedMs / 1_000} s`;
-    }
-  }
-}
+import type { LastOld } from './traffic-verdict.ts';
 
 const OK = { success: 10 };
 const beside =
@@ -94,8 +42,8 @@ it.each<[string, Load, string]>([
   ['is still avoided on an idle site', () => ({ a: { errors: 1 } }), 'continue after 2 s'],
   ['has visitors who leave', beside(() => ({ ...OK, 'client-abort': 5 })), 'continue after 2 s'],
   ['serves streams that clients end, like the old one', beside(streams, streams), 'continue after 5 s'],
-  ['hangs for clients that soon leave', beside(() => ({ 'client-abort': 10, open: 1 })), 'abandoned a after 2.5 s'],
-  ['hangs for the few clients that it has', beside(() => ({ 'client-abort': 1 })), 'abandoned a after 4 s'],
+  ['hangs for clients that soon leave', beside(() => ({ 'client-abort': 10, open: 1 })), 'abandoned a after 3 s'],
+  ['hangs for the few clients that it has', beside(() => ({ 'client-abort': 1 })), 'abandoned a after 10 s'],
   [
     'fails the requests between streams',
     beside(
@@ -104,26 +52,25 @@ it.each<[string, Load, string]>([
     ),
     'errors a after 2.5 s',
   ],
-  ['rejects every host', beside(() => ({ 'client-error': 10 })), '4xx a after 2.5 s'],
-  ['redirects every request', beside(() => ({ redirect: 10 })), 'redirects a after 2.5 s'],
+  ['rejects every host', beside(() => ({ 'client-error': 10 })), '4xx a after 3 s'],
+  ['redirects every request', beside(() => ({ redirect: 10 })), 'redirects a after 3 s'],
   [
     'holds all clients',
     beside(
       () => ({ open: 4 }),
       () => ({ ...OK, open: 4 }),
     ),
-    'hanging a after 10.5 s',
+    'hanging a after 10 s',
   ],
-  ['hangs on some pages', beside((tick) => ({ ...OK, open: 2 * tick })), 'hanging a after 21 s'],
   [
     'has tunnels like the old one',
     beside(
       () => ({ ...OK, open: 50 }),
       () => ({ ...OK, open: 40 }),
     ),
-    'continue after 2.5 s',
+    'continue after 2 s',
   ],
-  ['serves one long download', beside(() => ({ ...OK, open: 1 })), 'continue after 10 s'],
+  ['serves one long download', beside(() => ({ ...OK, open: 1 })), 'continue after 2 s'],
 ])('decides on a release that %s', (_, load, expected) => {
   expect(new Pool().deploy('a', load)).toBe(expected);
 });
@@ -192,7 +139,7 @@ it('does not take the streams that a drain has closed for clients that stayed', 
 
 it('ignores a signal that the user has accepted', () => {
   const gone = beside(() => ({ 'client-error': 10 }));
-  expect(new Pool().deploy('a', gone, { accepted: ['4xx'] })).toBe('continue after 2 s');
+  expect(new Pool(['4xx']).deploy('a', gone)).toBe('continue after 2 s');
 });
 
 it('counts from zero after a node has restarted, and nothing from before its first report', () => {
@@ -211,10 +158,9 @@ it.each([
   ['errors', 'slow a after 20.5 s'],
 ])('evaluates a server that is avoided as slow, with --accept %s', (signal, expected) => {
   expect(
-    new Pool().deploy(
+    new Pool([signal]).deploy(
       'a',
       beside(() => ({ slow: 1 })),
-      { accepted: [signal] },
     ),
   ).toBe(expected);
 });
@@ -233,28 +179,6 @@ it.each([
       beside(() => ({ [reason]: 1 })),
     ),
   ).toBe(expected);
-});
-
-const FORMS = { ...OK, writes: 3 };
-const REFUSED_FORMS = { success: 7, 'client-error': 3, writes: 3, refusedWrites: 3 };
-const LOST_FILES = { success: 4, 'client-error': 6, excused4xx: 6, lostFiles: 6 };
-const LOST_IMAGES = { ...LOST_FILES, servedFiles: 3, lostImages: 6 };
-const LOST_PAGES = { success: 4, 'client-error': 6, excused4xx: 6, lostPages: 6 };
-
-it.each<[string, Counts, Counts, string[], RegExp]>([
-  ['refuses every POST', REFUSED_FORMS, FORMS, [], /^4xx a/],
-  ['refuses the POSTs of scanners, on a site without forms', REFUSED_FORMS, OK, [], /^continue/],
-  ['refuses some POSTs', { ...REFUSED_FORMS, refusedWrites: 2 }, FORMS, [], /^continue/],
-  ['lacks all static files', LOST_FILES, OK, [], /^4xx a/],
-  ['lacks only the hashed files of the previous one', { ...LOST_FILES, servedFiles: 3 }, OK, [], /^continue/],
-  ['has lost its uploads', LOST_IMAGES, OK, [], /^4xx a/],
-  ['has renamed its images', LOST_IMAGES, { ...OK, servedImages: 5, lostImages: 1 }, [], /^continue/],
-  ['lacks pages that the previous one serves', LOST_PAGES, OK, [], /^4xx a/],
-  ['lacks a page whose removal is accepted', LOST_PAGES, OK, ['/old'], /^continue/],
-  ['redirects every request only to add a query', { redirect: 10, excusedRedirects: 10 }, OK, [], /^continue/],
-])('measures the refusals of a release that %s', (...row) => {
-  const [, own, old, accepted, expected] = row;
-  expect(new Pool().deploy('a', () => ({ a: own, z: old }), { accepted, watchMs: 15_000 })).toMatch(expected);
 });
 
 it.each<[string, Counts, Counts, boolean]>([

@@ -1,11 +1,11 @@
-/** Compares the two pools of a shift with the rule of `flotilla deploy`. The guard itself already judges their errors. */
+/** Compares the two pools of a shift with the rule of `flotilla deploy`. */
 import { isObject, type PoolOutcomes } from '@flotilla/shared';
-import { inspect, PoolTraffic } from '@flotilla/shared/releases';
+import { describeKinds, inspect, PoolTraffic } from '@flotilla/shared/releases';
 import type { NodeServices } from '../../node/feature.ts';
 import { ownOutcomes } from '../traffic/index.ts';
 import { POLL_TIMEOUT_MS } from './state/limits.ts';
 import type { GuardRow, ShiftRow } from './state/tables.ts';
-import type { Refusal } from './state/watch.ts';
+import { NO_COMPARISON, type PoolComparison } from './state/watch.ts';
 
 type NodeOutcomes = PoolOutcomes['nodes'][number];
 
@@ -14,18 +14,21 @@ export const GUARD_CALLER = { role: 'viewer', actor: 'node:guards', authorizatio
 /** Each sample makes every proxy thread report all its counters. */
 const SAMPLE_EVERY_MS = 1_000;
 
+const CAUSES = { redirects: '4xx', hanging: 'stalled', abandoned: 'stalled', slow: 'latency' } as const;
+
 export class ShiftTraffic {
   readonly #node: NodeServices;
   readonly #shift: ShiftRow;
   readonly #max4xxRatio: number | undefined;
-  readonly #traffic = new PoolTraffic();
+  readonly #traffic: PoolTraffic;
   #dueMs = 0;
-  refusals: readonly Refusal[] = [];
+  comparison: PoolComparison = NO_COMPARISON;
 
   constructor(node: NodeServices, { settings: { max4xxPercent } }: GuardRow, shift: ShiftRow) {
     this.#node = node;
     this.#shift = shift;
     this.#max4xxRatio = max4xxPercent === undefined ? undefined : max4xxPercent / 100;
+    this.#traffic = new PoolTraffic(shift.accept);
     this.#traffic.renew(shift.to, performance.now());
   }
 
@@ -37,11 +40,18 @@ export class ShiftTraffic {
     const nowMs = performance.now();
     this.#dueMs = nowMs + SAMPLE_EVERY_MS;
     this.#traffic.add({ nodes: outcomes }, new Map(), nowMs);
-    const { to, accept: accepted = [] } = this.#shift;
-    const inspection = { latest: [to], isHttp: false, accepted, isBeforeLast: false, nowMs };
-    this.refusals = inspect(this.#traffic, { ...inspection, max4xxRatio: this.#max4xxRatio })
-      .filter(({ signal, strength }) => signal === 'refusals' && (strength === 'certain' || strength === 'likely'))
-      .map(({ strength, text }) => ({ isCertain: strength === 'certain', text }));
+    const inspection = { isBeforeLast: true, max4xxRatio: this.#max4xxRatio, nowMs };
+    const objections = inspect(this.#traffic, inspection).flatMap(({ accept, strength, text }) =>
+      strength === 'slight'
+        ? []
+        : { kind: accept === 'errors' || accept === '4xx' ? accept : CAUSES[accept], strength, text },
+    );
+    const { compared, unproven } = describeKinds(this.#traffic, nowMs);
+    const notes = [
+      ...(compared === '' ? [] : [`compared ${compared}`]),
+      ...unproven.map((text) => `unproven: ${text}`),
+    ];
+    this.comparison = { objections, notes };
   }
 
   /** Returns the counts of a node, in which each pool stands for one backend. */
@@ -55,15 +65,11 @@ export class ShiftTraffic {
           ? await ownOutcomes(id, { collect: () => publisher.collectAll(POLL_TIMEOUT_MS) }, pool)
           : ((await api.callMember(id, call)) as PoolOutcomes).nodes[0];
       if (!isObject(own) || own.error !== null) throw new Error('no counts');
-      const counts: Record<string, number> = {};
-      for (const backend of own.backends)
-        for (const [name, count] of Object.entries({ ...backend.counts, ...backend.releaseCounts }))
-          counts[name] = (counts[name] ?? 0) + count;
-      return { backend: pool, counts };
+      return own.backends.map((report) => ({ ...report, backend: `${pool}/${report.backend}` }));
     };
     // The guard reports a node that does not respond, and then finds nothing healthy.
     return Promise.all([this.#shift.from, this.#shift.to].map(ofPool)).then(
-      (backends) => ({ id, error: null, backends }),
+      (backends) => ({ id, error: null, backends: backends.flat() }),
       () => ({ id, error: 'no counts', backends: [] }),
     );
   }

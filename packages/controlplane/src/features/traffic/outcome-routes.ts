@@ -72,7 +72,14 @@ function countAttempts(stats: readonly ProxyStats[], wanted: string): NodeOutcom
       counts[name] = (counts[name] ?? 0) + count;
     }
   };
-  for (const { attempts = [], releaseCounts = [] } of stats) {
+  const kindsOf = new Map<string, Map<string, Record<string, number>>>();
+  for (const { attempts = [], releaseCounts = [], kinds = [] } of stats) {
+    for (const [pool, backend, kind, result, count] of kinds) {
+      if (pool !== wanted) continue;
+      backends.getOrInsert(backend, { counts: {}, releaseCounts: {} });
+      const counts = kindsOf.getOrInsert(backend, new Map()).getOrInsert(kind, {});
+      counts[result] = (counts[result] ?? 0) + count;
+    }
     add('counts', attempts);
     add('releaseCounts', releaseCounts);
   }
@@ -80,5 +87,6 @@ function countAttempts(stats: readonly ProxyStats[], wanted: string): NodeOutcom
     backend,
     counts,
     ...(Object.keys(releaseCounts).length > 0 && { releaseCounts }),
+    ...(kindsOf.has(backend) && { kinds: Object.fromEntries(kindsOf.get(backend) ?? []) }),
   }));
 }

@@ -2,7 +2,6 @@
 import { constants } from 'node:os';
 import { type Command, Option } from 'commander';
 import { EXIT } from '@flotilla/shared';
-import { ACCEPTABLE } from '@flotilla/shared/releases';
 import { CliError } from '../../../cli-error.ts';
 import {
   apiCommand,
@@ -58,7 +57,7 @@ export function registerDeploy(program: Command): void {
       duration({ plausibleMinMs: 1_000 }),
     );
   program.addCommand(
-    withProbeOptions(deployCommand, ACCEPTABLE)
+    withProbeOptions(deployCommand)
       .addOption(new Option('--status', 'instead of deploying, list the deployments of the pool').conflicts('forget'))
       .option('--forget', 'instead of deploying, end the problem of a failed deployment that you have repaired by hand')
       .action(runDeploy)

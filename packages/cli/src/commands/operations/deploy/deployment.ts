@@ -312,7 +312,8 @@ export class Deployment {
     // If real requests have failed on this server before, a lack of them must not let the release reach another one.
     const failed = turns.map(({ members }) => members[0].note?.failed ?? '');
     const suspicion = ACCEPTABLE.find((signal) => failed.includes(signal) && !accept.includes(signal));
-    const needsProof = suspicion !== undefined && leftCount > 0 && !accept.includes('all');
+    const needsProof =
+      suspicion !== undefined && leftCount > 0 && !accept.some((text) => text === 'all' || text.includes('/'));
     const proofDeadline = needsProof ? new Deadline(timeout) : null;
     const findings = await watch.judge({ latest, lastOld: leftCount === 1 ? 'in-service' : null, proofDeadline });
     if (findings.length > 0) throw await rejectForTraffic(this.#run, this.#deployed, findings);

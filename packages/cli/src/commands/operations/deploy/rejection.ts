@@ -59,7 +59,7 @@ export async function rejectForTraffic(
     }
   }
   addRestOfRelease(context, deployed, verdicts, findings[0]?.accept ?? '');
-  const acceptable = findings.flatMap(({ accept }) => (accept === 'check' ? [] : accept));
+  const acceptable = findings.flatMap(({ accept, page }) => (accept === 'check' ? [] : (page ?? accept)));
   const objection = { evidence: findings.map(({ text }) => text), acceptable };
   return reject(context, verdicts, 'the new release serves worse than the previous one', objection);
 }

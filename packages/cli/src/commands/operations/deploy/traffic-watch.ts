@@ -1,13 +1,14 @@
 /** Collects the outcomes of real requests during a deployment, and waits for a verdict on the servers that have returned. */
 import { EVIDENCE_MIN_COUNT } from '@flotilla/shared/harm-rule';
 import {
+  awaitsKind,
   decide,
+  describeKinds,
   type Finding,
   hasOldFailed,
   inspect,
   type LastOld,
   PoolTraffic,
-  totalOf,
 } from '@flotilla/shared/releases';
 import { FAILOVER } from '../../../limits.ts';
 import { remark } from '../../../output/index.ts';
@@ -57,7 +58,7 @@ export class TrafficWatch {
 
   /** Returns the counts of a pool, which is sampled from now on. */
   of(pool: string): PoolTraffic {
-    return this.#pools.getOrInsertComputed(pool, () => new PoolTraffic());
+    return this.#pools.getOrInsertComputed(pool, () => new PoolTraffic(this.#context.options.accept));
   }
 
   /** Callers share a running sample, because counts that arrive out of order would look like a restart. */
@@ -83,7 +84,10 @@ export class TrafficWatch {
         for (const { id } of missing)
           this.#unproven.add(`${id} has not reported all its requests: it is old or was down`);
       const own = backends.filter(({ pool }) => pool === name);
-      traffic.add(outcomes, new Map(own.map(({ backend, open = 0 }) => [backend, open])), performance.now());
+      // The connections of TCP and UDP may stay open for any time, so they only show that there is traffic.
+      const maxOpen = this.#isHttp(name) ? Infinity : 1;
+      const openCounts = new Map(own.map(({ backend, open = 0 }) => [backend, Math.min(open, maxOpen)]));
+      traffic.add(outcomes, openCounts, performance.now());
       const conditions = own.flatMap(({ backend, condition }) =>
         condition ? [[backend, condition.nodes] as const] : [],
       );
@@ -108,7 +112,7 @@ export class TrafficWatch {
   /** Returns what is already certain to be wrong with the deployed servers. */
   async recheck(): Promise<PoolFinding[]> {
     await Promise.all([this.sample(), this.#inventory.read()]);
-    return this.#findings([], false).filter(({ strength }) => strength === 'certain');
+    return this.#findings(false).filter(({ strength }) => strength === 'certain');
   }
 
   /** Waits until the evidence allows the next step. Returns the findings that forbid it. */
@@ -119,11 +123,11 @@ export class TrafficWatch {
       this.#context.checkpoint();
       await Promise.all([this.sample(), health.hasPassed && this.#inventory.read()]);
       if (health.hasPassed) health.restart(HEALTH_EVERY_MS);
-      const findings = this.#findings(latest, lastOld !== null);
+      const findings = this.#findings(lastOld !== null);
       const busy = latest.filter(({ pool }) => this.of(pool).hasTraffic);
-      const isEnough = busy.every((backend) => this.requestsTo(backend) >= EVIDENCE_MIN_COUNT);
+      const isEnough = busy.every((backend) => this.#hasEnough(backend, lastOld));
       const waitedMs = performance.now() - startMs;
-      const decision = decide(findings, { isEnough, hasTraffic: busy.length > 0, lastOld, waitedMs });
+      const decision = decide(findings, { isEnough, lastOld, waitedMs });
       if (typeof decision !== 'string') return decision;
       if (findings.length === 0 && latest.some(({ pool }) => this.hasOldFailed(pool))) {
         remark('  the previous release has begun to fail, so its servers are replaced without delay');
@@ -135,7 +139,7 @@ export class TrafficWatch {
       if (decision === 'wait') return new NotYet(findings[0]?.text ?? '');
       if (proofDeadline?.hasPassed === false && !this.isProven(latest))
         return new NotYet('waiting for real requests, because they failed in the previous deployment');
-      for (const { pool, backends, accept } of findings)
+      for (const { pool, backends, accept } of findings.filter(({ page }) => page === undefined))
         this.#unproven.add(
           `${backends.join(', ')} in pool ${pool} may be worse (${accept}), but too few requests show it`,
         );
@@ -175,19 +179,25 @@ export class TrafficWatch {
 
   /**
    * Like `recheck`, for the moment at which the last old server is out of service. The deployed servers have all clients
-   * only now, and with sticky sessions or as backups, they may have had none before.
+   * only now, and with sticky sessions, open WebSockets or as backups, they may have had none before.
    */
   async lastChance(deployed: readonly Backend[]): Promise<PoolFinding[]> {
     const certain = await this.recheck();
-    const latest = deployed.filter((backend) => this.of(backend.pool).hasTraffic && !this.isProven([backend]));
+    const doubted = new Set(this.#findings(true).flatMap(({ pool, page }) => (page === undefined ? [] : pool)));
+    const latest = deployed.filter(
+      (backend) => this.of(backend.pool).hasTraffic && (doubted.has(backend.pool) || !this.#hasEnough(backend, 'out')),
+    );
     return certain.length > 0 || latest.length === 0
       ? certain
       : this.judge({ latest, lastOld: 'out', proofDeadline: null });
   }
 
   requestsTo({ pool, id }: Backend): number {
-    const renewed = this.of(pool).renewed.get(id);
-    return totalOf(renewed === undefined ? [] : [renewed]).requests;
+    return this.of(pool).renewed.get(id)?.total.requests ?? 0;
+  }
+
+  #hasEnough(backend: Backend, lastOld: LastOld): boolean {
+    return this.requestsTo(backend) >= EVIDENCE_MIN_COUNT && (lastOld === null || !awaitsKind(this.of(backend.pool)));
   }
 
   isProven(backends: readonly Backend[]): boolean {
@@ -198,22 +208,22 @@ export class TrafficWatch {
   summarize(): void {
     for (const [pool, traffic] of this.#pools) {
       if (traffic.renewed.size === 0 || this.#uncounted.has(pool)) continue;
-      const [now, old] = [totalOf(traffic.renewed.values()), traffic.oldTotal];
+      const [now, old] = [traffic.newTotal, traffic.oldTotal];
+      const { compared, unproven } = describeKinds(traffic, performance.now());
+      for (const text of unproven) this.#unproven.add(`pool ${pool}: ${text}`);
       if (now.requests < EVIDENCE_MIN_COUNT)
         this.#unproven.add(`pool ${pool} had too few real requests to compare the releases (${now.requests})`);
       else
         remark(
           `pool ${pool}: ${now.errors} of ${now.requests} requests failed; the previous release had ${old.errors} of ${old.requests}`,
         );
+      if (compared !== '') remark(`pool ${pool}: compared ${compared}`);
     }
   }
 
-  #findings(latest: readonly Backend[], isBeforeLast: boolean): PoolFinding[] {
-    const { accept: accepted = [] } = this.#context.options;
+  #findings(isBeforeLast: boolean): PoolFinding[] {
     return [...this.#pools].flatMap(([pool, traffic]) => {
-      const isHttp = this.#isHttp(pool);
-      const ids = latest.flatMap((backend) => (backend.pool === pool ? backend.id : []));
-      const found = inspect(traffic, { latest: ids, isHttp, accepted, isBeforeLast, nowMs: performance.now() });
+      const found = inspect(traffic, { isBeforeLast, nowMs: performance.now() });
       // An ejection for errors that the old servers have too says nothing about the release.
       const isExcused = (backend: Backend): boolean =>
         backend.verdict === 'ejected' &&
@@ -224,7 +234,6 @@ export class TrafficWatch {
         .filter((each) => traffic.renewed.has(each.id) && each.state === 'enabled' && hasFailed(each))
         .filter((each) => !isExcused(each))
         .map((each) => ({
-          signal: 'errors' as const,
           accept: each.verdict === 'ejected' ? ('errors' as const) : ('check' as const),
           strength: 'certain' as const,
           backends: [each.id],

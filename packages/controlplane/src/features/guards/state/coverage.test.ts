@@ -183,7 +183,8 @@ describe('a step of a shift', () => {
   ])('is undone for refusals of the new pool (certain: %s, after its time: %s)', (isCertain, isLate) => {
     const cluster = serving();
     const { revision } = cluster.log.run({ type: 'guard.shift', route: 'x', to: 'c', steps: [20, 100], guard: GUARD });
-    const load = { ...withX(counts({ shifted: 2 })), refusals: { [revision]: [{ isCertain, text: 'lost pages' }] } };
+    const objections = [{ kind: '4xx', strength: isCertain ? 'certain' : 'likely', text: 'lost pages' }] as const;
+    const load = { ...withX(counts({ shifted: 2 })), comparisons: { [revision]: { objections, notes: [] } } };
     cluster.run(GUARD.watchMs / 2, load);
     expect(cluster.guard(revision).status === 'watching').toBe(isLate);
     cluster.run(30_000, load);

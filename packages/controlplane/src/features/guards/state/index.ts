@@ -39,7 +39,7 @@ export const SHIFT_FIELDS = {
     Type.Optional(
       Type.Array(textField, {
         maxItems: ACCEPTED_MAX_COUNT,
-        description: 'Intended changes of the new release: `4xx`, `redirects`, `all`, or a path.',
+        description: 'Intended changes of the new release: a path, or a value of `--accept` such as `4xx` or `all`.',
       }),
     ),
   ),

@@ -10,7 +10,7 @@ import type { GuardBaseline, GuardDecision, GuardVerdict } from './commands.ts';
 import type { Report } from './series.ts';
 import { sumReports } from './sum-reports.ts';
 import type { BindErrors } from './outages.ts';
-import { type Refusal, Watch } from './watch.ts';
+import { NO_COMPARISON, type PoolComparison, Watch } from './watch.ts';
 
 export type GuardProposal =
   | Omit<GuardBaseline, 'v'>
@@ -22,7 +22,7 @@ export class GuardSupervisor {
   /** The backends that each node avoids or limits. The caller keeps it up to date. */
   readonly affected = new Map<string, readonly AffectedBackend[]>();
   /** What the new pool of each shift refuses to serve, by the revision of its guard. The caller keeps it up to date. */
-  readonly refusals = new Map<number, readonly Refusal[]>();
+  readonly comparisons = new Map<number, PoolComparison>();
   /** By `stepRevision`. `isFed` is set once the watch has its baseline and the reports so far. */
   readonly #watches = new Map<number, { readonly watch: Watch; isFed: boolean }>();
   /** The latest reports of all nodes. */
@@ -65,7 +65,7 @@ export class GuardSupervisor {
       for (const report of entry.isFed ? reports : this.#reports) watch.add(state, report);
       entry.isFed = true;
       watch.addAffected(state, this.affected, nowMs);
-      watch.refusals = this.refusals.get(revision) ?? [];
+      watch.comparison = this.comparisons.get(revision) ?? NO_COMPARISON;
       // After all nodes have restarted, the earlier reports are gone, so the time that was really watched counts too.
       const overdueMs = Math.min(
         logTimeMs - watchUntilMs,

@@ -29,18 +29,20 @@ import { type AffectedByNode, suspectsOf } from './suspects.ts';
 import type { Baseline, ChangeRow, GuardRow } from './tables.ts';
 import { ALL_ROUTES_LABEL, allRunsOf, append, failuresOf, type Series } from './tally.ts';
 
-/** A sign that the new pool of a shift responds with 4xx or redirects to what the old one serves. */
-export interface Refusal {
-  readonly isCertain: boolean;
-  readonly text: string;
+/** What the rule of `flotilla deploy` says about the two pools of a shift. */
+export interface PoolComparison {
+  readonly objections: readonly (Finding & { readonly strength: 'certain' | 'likely' | 'possible' })[];
+  readonly notes: readonly string[];
 }
+
+export const NO_COMPARISON: PoolComparison = { objections: [], notes: [] };
 
 export class Watch {
   readonly scope: Scope;
   readonly row: GuardRow;
   /** When the change was first seen. */
   startMs: number;
-  refusals: readonly Refusal[] = [];
+  comparison = NO_COMPARISON;
   readonly #share: number;
   /** Whether only the errors of the new pool of a shift are harm. An undo would add to those of the old pool. */
   readonly #isByPool: boolean;
@@ -156,10 +158,9 @@ export class Watch {
     const avoided = this.#avoidances.current.filter(({ isHarm }) => isHarm).map(findingOf);
     const later = this.#laterScope(state, state.meta.revision);
     const outages = this.#outages.check({ state, bindErrors, baseline: this.#before, later }, nowMs);
-    const refused = this.refusals.flatMap(({ isCertain, text }): Finding[] =>
-      isCertain ? [{ kind: '4xx', text }] : [],
-    );
-    const findings = [...outages, ...describeAll(harmed, this.row), ...avoided, ...refused];
+    const { objections } = this.comparison;
+    const certain = objections.filter(({ strength }) => strength === 'certain');
+    const findings = [...outages, ...describeAll(harmed, this.row), ...avoided, ...certain];
     if (findings[0] !== undefined)
       return verdict(
         findings[0].kind,
@@ -169,9 +170,15 @@ export class Watch {
     const silent = [...bindErrors].flatMap(([id, errors]) =>
       errors === null && state.members.get(id)?.alive === true ? id : [],
     );
-    const isPending = this.#outages.current.length + this.#avoidances.current.length + this.refusals.length > 0;
+    const isPending = this.#outages.current.length + this.#avoidances.current.length + objections.length > 0;
     const isUnsettled = silent.length > 0 || isPending || judged.some((series) => rule.isRising(observe(series)));
     if (isUnsettled && overdueMs < rule.RISE_MS) return null;
+    const likely = objections.filter(({ strength }) => strength === 'likely');
+    if (likely[0] !== undefined && poolCondition(state, this.row.shift?.from ?? '') === 'up')
+      return verdict(
+        likely[0].kind,
+        likely.map(({ text }) => text),
+      );
     const found = this.#finalVerdict(state, judged, silent, nowMs);
     const mayBeResumed = this.row.shift !== null && found.result === 'inconclusive';
     return mayBeResumed && clusterLevel(state) >= LEVEL_OF.pastEvidence
@@ -197,7 +204,8 @@ export class Watch {
     const reasons = [...texts, ...unseen];
     if (reasons.length === 0) {
       const all = this.#seriesOf('errors', ALL_ROUTES, ALL_ROUTES_LABEL);
-      return verdict('healthy', [describe(all, { ...total, forMs: nowMs - this.startMs }, this.row)]);
+      const summary = describe(all, { ...total, forMs: nowMs - this.startMs }, this.row);
+      return verdict('healthy', [summary, ...this.comparison.notes]);
     }
     const shown = reasons.slice(0, EVIDENCE_MAX_COUNT - 1);
     const more = reasons.length > shown.length ? `and ${reasons.length - shown.length} more; ` : '';
@@ -246,7 +254,7 @@ export class Watch {
     return [
       ...Array.from(new Set([...down, ...this.#outages.current]), (text): Finding => ({ kind: 'pool', text })),
       ...this.#avoidances.current.map(findingOf),
-      ...this.refusals.map(({ text }): Finding => ({ kind: '4xx', text })),
+      ...this.comparison.objections.filter(({ strength }) => strength === 'likely'),
       ...describeAll([...risen, ...untested], this.row).map(({ kind, text }) => ({
         kind,
         text: this.#isNewPoolToBlame(state, kind) ? text : `${text}, which is not clear enough for an undo`,

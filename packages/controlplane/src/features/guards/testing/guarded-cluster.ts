@@ -7,7 +7,7 @@ import type { Verdict } from '../state/commands.ts';
 import { POLL_MS } from '../state/limits.ts';
 import { GuardSupervisor, type Report } from '../state/index.ts';
 import type { GuardRow } from '../state/tables.ts';
-import type { Refusal } from '../state/watch.ts';
+import type { PoolComparison } from '../state/watch.ts';
 
 /** What happens in one interval. Routes are given by their hosts, with `*` for one without. */
 export interface Load {
@@ -17,7 +17,7 @@ export interface Load {
   readonly nodesCount?: number;
   readonly affected?: readonly AffectedBackend[];
   /** By the revision of the shift. */
-  readonly refusals?: Readonly<Record<number, readonly Refusal[]>>;
+  readonly comparisons?: Readonly<Record<number, PoolComparison>>;
   /** Null if the node does not report. */
   readonly bindErrors?: Readonly<Record<string, string>> | null;
 }
@@ -89,10 +89,10 @@ export class GuardedCluster {
       if (++this.#rounds % (1_000 / POLL_MS) === 0) log.leap(POLL_MS);
       else log.pass(POLL_MS);
       const now = typeof load === 'function' ? load() : load;
-      const { routes = {}, listener, bindErrors = {}, nodesCount = 1, affected = [], refusals = {} } = now;
+      const { routes = {}, listener, bindErrors = {}, nodesCount = 1, affected = [], comparisons = {} } = now;
       this.#supervisor.affected.set('n1', affected);
-      this.#supervisor.refusals.clear();
-      for (const [key, found] of Object.entries(refusals)) this.#supervisor.refusals.set(Number(key), found);
+      this.#supervisor.comparisons.clear();
+      for (const [key, found] of Object.entries(comparisons)) this.#supervisor.comparisons.set(Number(key), found);
       const rows = this.config.listeners.flatMap(({ name, routes: all }) =>
         all.flatMap((route) => {
           const row = routes[route.match.host ?? '*'];
