@@ -2,10 +2,9 @@
 import { accessFilters, type AffectedApp, type Config, isSame } from '@flotilla/shared';
 import { type Owned, partsByKey, withoutBareListeners, withoutOwned } from '@flotilla/shared/apps';
 import type { ReadonlyState } from '../../state-machine/index.ts';
-import { planDocument, readConfig, readConfigAt, stateAfter } from '../configuration/state/index.ts';
+import { planDocument, readConfig, readConfigAt, referencesIn, stateAfter } from '../configuration/state/index.ts';
 import { editsOf } from './edits.ts';
 import { shapeOf } from './keep-apps.ts';
-import { referencesIn } from './references.ts';
 import { readRoutes, type Site, withoutStates } from './site.ts';
 import { keyOf, liveApps, namesIn } from './state/rows.ts';
 import type { AppRow } from './state/tables.ts';

@@ -9,6 +9,10 @@ import { virtualIp } from '@flotilla/shared/schema';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import {
   type ConfigPlan,
+  listenerReferences,
+  poolReferences,
+  type Reference,
+  routeReferences,
   servedCertificate,
   stateAfter,
   type StoredRoute,
@@ -17,7 +21,6 @@ import {
 import { CertificateChoice, serverNames } from './certificate-choice.ts';
 import { HostViews, listenerAt, listenersOn, OTHER_ADDRESSES, serverOf } from './host-views.ts';
 import { LOSSES, type Visit } from './losses.ts';
-import { listenerReferences, poolReferences, type Reference, routeReferences } from './references.ts';
 import { originName, readPool } from './site.ts';
 import { keyOf, type KeyKind, namesIn } from './state/rows.ts';
 

@@ -23,15 +23,18 @@ import { ListenerSchema, NEWEST_LEVEL, RouteSchema, validateConfig } from '@flot
 import { omitDefaults } from '@flotilla/shared/yaml';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import { ALL_KEPT, type KeptApps } from '../configuration/index.ts';
-import { KINDS, readItem, redactItem, rowsOf } from '../configuration/state/index.ts';
-import { CertificateChoice, positionOn, serverNames } from './certificate-choice.ts';
 import {
   certificateReferences,
+  KINDS,
   listenerReferences,
   poolReferences,
+  readItem,
+  redactItem,
   type Reference,
   routeReferences,
-} from './references.ts';
+  rowsOf,
+} from '../configuration/state/index.ts';
+import { CertificateChoice, positionOn, serverNames } from './certificate-choice.ts';
 import { type Origin, readRoutes } from './site.ts';
 import { appsDigest, keyOf, liveApps, namesIn } from './state/rows.ts';
 import type { AppRow } from './state/tables.ts';

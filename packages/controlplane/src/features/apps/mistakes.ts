@@ -2,10 +2,17 @@
 import type { Config, ErrorDetail } from '@flotilla/shared';
 import { findMistakes, NEWEST_LEVEL } from '@flotilla/shared/schema';
 import type { ReadonlyState } from '../../state-machine/index.ts';
-import { completeListener, EMPTY_DOCUMENT, readServedItem } from '../configuration/state/index.ts';
+import {
+  completeListener,
+  EMPTY_DOCUMENT,
+  listenerReferences,
+  poolReferences,
+  readServedItem,
+  type Reference,
+  routeReferences,
+} from '../configuration/state/index.ts';
 import type { CertificateChoice } from './certificate-choice.ts';
 import { itemsOfDocument, locator } from './locate.ts';
-import { listenerReferences, poolReferences, type Reference, routeReferences } from './references.ts';
 import { namesIn } from './state/rows.ts';
 import type { Options, Target } from './target.ts';
 

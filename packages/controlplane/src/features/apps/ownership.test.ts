@@ -350,6 +350,12 @@ describe('a whole-cluster file', () => {
     expect([log.describe('shop').edits, log.applyCluster({}).changed]).toEqual([[], false]);
   });
 
+  it("that lacks the CA of an app's filter keeps it, although the app does not need it to be valid", () => {
+    log.apply(appOf('shop', { certificates: [shop], filters: [{ type: 'client-certificate', ca: 'staff' }] }));
+    log.applyCluster({ certificates: [{ name: 'staff', certPem: blog.certPem }] });
+    expect(log.applyCluster({}).kept).toContain('certificates.staff');
+  });
+
   it("whose wildcard certificate covers an app leaves the app's own certificate on the listener", () => {
     log.apply(appOf('shop', { certificates: [shop] }));
     log.applyCluster({ listeners: [https([], { certificates: ['wild'] })], certificates: [wild] });

@@ -20,8 +20,8 @@ import {
 } from '@flotilla/shared/schema';
 import { canonicalize } from '@flotilla/shared/yaml';
 import { ALL_KEPT, findContentErrors, KEPT_PLACEHOLDER } from '../configuration/index.ts';
+import { type Reference, referencesIn } from '../configuration/state/index.ts';
 import { itemPath, routePath, within } from './file-paths.ts';
-import { type Reference, referencesIn } from './references.ts';
 
 export interface ParsedApp {
   readonly app: App;

@@ -31,7 +31,7 @@ export function checkNames(batch: Batch, wishes: readonly Wish[], targets: reado
   const ownerOf: OwnerOf = (key) => owners.get(key) ?? batch.outsideOwner(key);
   const missing: ErrorDetail[] = [];
   for (const { app, prefix, references } of wishes)
-    for (const { list, name, path } of references.map(within(prefix))) {
+    for (const { list, name, path } of references.filter((item) => !item.isOptional).map(within(prefix))) {
       const kind = KIND_OF[list];
       const owner = ownerOf(keyOf(kind as KeyKind, name));
       if (owner === undefined && rowsOf(batch.state, list).get(name) === undefined)

@@ -11,14 +11,13 @@ import {
   widerHosts,
 } from '@flotilla/shared/apps';
 import { DNS_USER } from '../configuration/index.ts';
-import { ownerOf, type StoredRoute } from '../configuration/state/index.ts';
+import { ownerOf, poolReferences, routeReferences, type StoredRoute } from '../configuration/state/index.ts';
 import { isDefaultPool } from '../providers/state/index.ts';
 import type { Batch } from './batch.ts';
 import { positionOn, serverNames } from './certificate-choice.ts';
 import { itemPath } from './file-paths.ts';
 import { HostViews, ipsOf, listenerAt, listenersOn } from './host-views.ts';
 import { isBypassed } from './losses.ts';
-import { poolReferences, routeReferences } from './references.ts';
 import { entryOf, type Origin, poolWithoutStates, readPool, type Site } from './site.ts';
 import { keyOf, type KeyKind, namesIn } from './state/rows.ts';
 import type { Wish } from './target.ts';

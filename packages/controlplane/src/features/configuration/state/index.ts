@@ -68,6 +68,7 @@ export {
   servedNames,
   steeringOf,
 } from './reads.ts';
+export * from './references.ts';
 export { readRollback } from './rollback.ts';
 export { routesWithKey } from './route-keys.ts';
 export { redactDocument, redactHistory } from './secrecy.ts';

@@ -12,7 +12,6 @@ import {
   LISTENER_ADDRESSES_TOTAL_MAX_COUNT,
   POOLS_MAX_COUNT,
   SECRETS_MAX_COUNT,
-  secretsOfPool,
   STORED_SECRETS_TOTAL_MAX_CHARS,
 } from '@flotilla/shared/schema';
 import type { Context } from '../../../state/context.ts';
@@ -21,11 +20,11 @@ import { callHooks } from '../../../state/feature.ts';
 import type { ListRows } from '../../../state/rows.ts';
 import { backendKey, type ReadonlyState } from '../../../state/state.ts';
 import type { Table } from '../../../state/table.ts';
-import { certificateNames, KINDS } from '../../configuration/state/index.ts';
+import { certificateReferences, KINDS, poolReferences } from '../../configuration/state/index.ts';
 import { reviewBackend } from '../../health/state/index.ts';
 import { checkListener, socketsOf } from './listeners.ts';
 import { resourceKey, yieldsToConfiguration } from './reads.ts';
-import { needsOf, outlineOf, type References, relationError } from './relations.ts';
+import { needsOf, outlineOf, relationError } from './relations.ts';
 import { type Attempt, isSameJson, rejected, type Review, roomFor, selectClaim } from './reviewer.ts';
 import type { SubmissionRow } from './tables.ts';
 
@@ -88,16 +87,15 @@ function validate<L extends ListName>(
 }
 
 function checkPool(state: ReadonlyState, pool: PoolConfig, needs: string[]): Attempt<PoolConfig> {
-  const references: References = { certificates: certificateNames(pool), secrets: secretsOfPool(pool) };
+  const references = poolReferences(pool);
   needs.push(...needsOf(references));
   return relationError(state, { pools: [pool] }, references) ?? { value: pool };
 }
 
 function checkCertificate(state: ReadonlyState, item: CertificateConfig, needs: string[]): Attempt<CertificateConfig> {
-  const { acme } = item;
-  const references: References = { certificates: [acme?.ca ?? null], secrets: [acme?.eab?.secret ?? null] };
+  const references = certificateReferences(item);
   // Certificates that refer to each other could change each other's validity without end.
-  if (state.submissions.has(`certificate/${acme?.ca ?? ''}`))
+  if (state.submissions.has(`certificate/${item.acme?.ca ?? ''}`))
     return { reason: 'acme.ca: must be a certificate of the configuration' };
   needs.push(...needsOf(references));
   return relationError(state, { certificates: [item] }, references) ?? { value: item };

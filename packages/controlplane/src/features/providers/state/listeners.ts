@@ -3,14 +3,19 @@ import { commonPortCount, type ListenerConfig, type ListName, rangeSocketCount }
 import {
   type AddressedListener,
   listenerIps,
-  namesUsedBy,
   RANGE_SOCKETS_MAX_COUNT,
   resolveListenerAddress,
   transportOf,
 } from '@flotilla/shared/schema';
 import type { ListRows } from '../../../state/rows.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
-import { ownerOf, steeringOf, virtualAddressesOf } from '../../configuration/state/index.ts';
+import {
+  listenerReferences,
+  ownerOf,
+  presentedReferences,
+  steeringOf,
+  virtualAddressesOf,
+} from '../../configuration/state/index.ts';
 import { needsOf, type References, relationError } from './relations.ts';
 import { type Attempt, ownerText, roomFor } from './reviewer.ts';
 
@@ -33,13 +38,11 @@ export function checkListener(state: ReadonlyState, given: ListenerConfig, needs
   return { reason };
 }
 
-function referencesOf({ tls, filters = [] }: ListenerConfig): References {
-  return {
-    certificates:
-      tls === null ? [] : [tls.clientCa, ...tls.certificates, ...Object.values(tls.certificateByName ?? {})],
-    pools: filters.flatMap((filter) => namesUsedBy(filter, 'pools')),
-    secrets: filters.flatMap((filter) => namesUsedBy(filter, 'secrets')),
-  };
+function referencesOf(listener: ListenerConfig): References {
+  const mapped = Object.values(listener.tls?.certificateByName ?? {}).map(
+    (name) => ({ list: 'certificates', name }) as const,
+  );
+  return [...listenerReferences(listener), ...presentedReferences(listener), ...mapped];
 }
 
 /** Many sites share a listener, and one site's invalid certificate must not close it for the others. */

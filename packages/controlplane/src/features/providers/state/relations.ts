@@ -4,19 +4,21 @@ import { validatePool, validateRelations } from '@flotilla/shared/schema';
 import { clusterLevel } from '../../../state/feature-level.ts';
 import type { ListRows } from '../../../state/rows.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
-import { EMPTY_DOCUMENT, readServedItem, withoutReferences } from '../../configuration/state/index.ts';
+import { EMPTY_DOCUMENT, readServedItem, type Reference, withoutReferences } from '../../configuration/state/index.ts';
 import { rejected } from './reviewer.ts';
 
 export const ANY_POOL = (validatePool({ name: 'pool' }) as { readonly value: PoolConfig }).value;
 const POSITION = /^\w+\[0\](\.routes\[0\])?\.?/;
 
-export type References = { readonly [L in Exclude<ListName, 'listeners'>]?: readonly (string | null)[] };
+export type References = readonly Pick<Reference, 'list' | 'name' | 'isOptional'>[];
 
-export function needsOf(references: References): string[] {
-  return Object.entries(references).flatMap(([list, names]) =>
-    names.flatMap((name) => (name === null ? [] : `${KIND_OF[list as ListName]}/${name}`)),
+const required = (references: References, list: Reference['list']): string[] =>
+  references.flatMap((item) => (item.list === list && !item.isOptional ? item.name : []));
+
+export const needsOf = (references: References): string[] =>
+  (['certificates', 'pools', 'secrets'] as const).flatMap((list) =>
+    required(references, list).map((name) => `${KIND_OF[list]}/${name}`),
   );
-}
 
 /** Returns null if the items of `part` are valid. The referenced items are valid already, so stand-ins replace them. */
 export function relationError(
@@ -24,8 +26,8 @@ export function relationError(
   part: Partial<Config>,
   references: References,
 ): { readonly reason: string } | null {
-  const present = (list: keyof References): string[] =>
-    [...new Set(references[list])].flatMap((name) => (name !== null && state[list].has(name) ? name : []));
+  const present = (list: Reference['list']): string[] =>
+    [...new Set(required(references, list))].filter((name) => state[list].has(name));
   const certificates = present('certificates').flatMap((name) => {
     const item = readServedItem(state, 'certificates', name);
     return item === undefined ? [] : withoutReferences(item);

@@ -10,7 +10,6 @@ import {
   ErrorCollector,
   id,
   ListenerSchema,
-  namesUsedBy,
   NEWEST_LEVEL,
   type RouteConfig,
   ROUTES_TOTAL_MAX_COUNT,
@@ -21,7 +20,7 @@ import Type from 'typebox';
 import { textField } from '../../../state/command-schema.ts';
 import { clusterLevel } from '../../../state/feature-level.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
-import type { ProvidedRouteRow } from '../../configuration/state/index.ts';
+import { type ProvidedRouteRow, routeReferences } from '../../configuration/state/index.ts';
 import { ANY_POOL, needsOf, type References, relationError } from './relations.ts';
 import { type Attempt, claimOwner, isSameJson, rejected, type Reviewer, roomFor, selectClaim } from './reviewer.ts';
 import type { Claim } from './tables.ts';
@@ -90,7 +89,7 @@ function validate(state: ReadonlyState, { listener, order, route }: Given, needs
   if (!shaped.ok) return rejected(shaped.errors);
   // A user who can create an Ingress or a container must not be able to read the files of nodes.
   if (shaped.value.files !== undefined) return { reason: 'files: must not be set in a provided route' };
-  const references = referencesOf(shaped.value);
+  const references = routeReferences(shaped.value);
   needs.push(...needsOf(references));
   const error = placementError(state, listener, { route: shaped.value, references });
   return error ?? { value: { listener, order, route: compact(RouteSchema, shaped.value) } };
@@ -109,13 +108,6 @@ function placementError(
   return relationError(state, { listeners, pools: pools ?? [], certificates: [ANY_CERTIFICATE] }, references);
 }
 
-function referencesOf({ pool, split, filters = [] }: RouteConfig): References {
-  return {
-    pools: [pool, ...split.map((share) => share.pool), ...filters.flatMap((filter) => namesUsedBy(filter, 'pools'))],
-    secrets: filters.flatMap((filter) => namesUsedBy(filter, 'secrets')),
-  };
-}
-
 /** Builds the replacement for a rejected route, unless its listener is missing or its conditions are invalid too. */
 function refusal(state: ReadonlyState, claims: readonly Claim[], needs: string[]): ProvidedRouteRow | undefined {
   for (const claim of claims) {
@@ -130,7 +122,7 @@ function refusal(state: ReadonlyState, claims: readonly Claim[], needs: string[]
     const probe = { match, pool: ANY_POOL.name, ...(isPassthrough ? { passthrough: true } : {}) };
     const shaped = validateItem<RouteConfig>(RouteSchema, clusterLevel(state), probe);
     if (!shaped.ok) continue;
-    if (placementError(state, listener, { route: shaped.value, references: {}, pools: [ANY_POOL] }) !== null) continue;
+    if (placementError(state, listener, { route: shaped.value, references: [], pools: [ANY_POOL] }) !== null) continue;
     // The other protocols close the connections of a route without a pool.
     const isHttp = protocol?.startsWith('http') === true && !isPassthrough;
     const replacement = { ...shaped.value, pool: null, ...(isHttp ? { respond: UNAVAILABLE } : {}) };

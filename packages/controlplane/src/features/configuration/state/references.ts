@@ -1,29 +1,42 @@
-/** Lists the pools, certificates and secrets that the items of a configuration refer to. */
+/**
+ * Lists the pools, certificates and secrets that the items of a configuration refer to. The state machine stores the
+ * required ones for provided items, so a change of those or of their order needs a feature level.
+ */
 import type { CertificateConfig, Config, StoredListener } from '@flotilla/shared';
 import { namesUsedBy, secretsOfPool } from '@flotilla/shared/schema';
-import type { PoolRow } from '../../state/rows.ts';
-import type { StoredRoute } from '../configuration/state/index.ts';
-import { within } from './file-paths.ts';
+import type { PoolRow } from '../../../state/rows.ts';
+import type { StoredRoute } from './tables.ts';
 
 export interface Reference {
   readonly list: 'pools' | 'certificates' | 'secrets';
   readonly name: string;
   /** Relative to the item. */
   readonly path: string;
+  /** Set if the configuration is valid without the item. */
+  readonly isOptional?: true;
 }
 
 const to = (list: Reference['list'], name: string | null | undefined, path: string): Reference[] =>
   name ? [{ list, name, path }] : [];
 
-function ofFilters(filters: readonly { readonly type: string }[] = []): Reference[] {
-  return filters.flatMap((filter, at) =>
-    (['pools', 'secrets'] as const).flatMap((list) =>
-      namesUsedBy(filter, list).flatMap((name) => to(list, name, `filters[${at}]`)),
-    ),
-  );
+const within = (prefix: string) => (item: Reference) => ({ ...item, path: `${prefix}.${item.path}` });
+
+function ofFilters(filters: StoredRoute['filters'] = []): Reference[] {
+  return filters.flatMap((filter, at): Reference[] => {
+    const path = `filters[${at}]`;
+    if (filter.type === 'client-certificate')
+      return [{ list: 'certificates', name: filter.ca, path, isOptional: true }];
+    return (['pools', 'secrets'] as const).flatMap((list) =>
+      namesUsedBy(filter, list).flatMap((name) => to(list, name, path)),
+    );
+  });
 }
 
-export const routeReferences = ({ pool, split, filters }: StoredRoute): Reference[] => [
+export const routeReferences = ({
+  pool,
+  split,
+  filters,
+}: Pick<StoredRoute, 'pool' | 'split' | 'filters'>): Reference[] => [
   ...to('pools', pool, 'pool'),
   ...split.flatMap((share, at) => to('pools', share.pool, `split[${at}].pool`)),
   ...ofFilters(filters),
@@ -34,6 +47,9 @@ export const listenerReferences = ({ filters, tls }: Pick<StoredListener, 'filte
   ...ofFilters(filters),
   ...to('certificates', tls?.clientCa, 'tls.clientCa'),
 ];
+
+export const presentedReferences = ({ tls }: Pick<StoredListener, 'tls'>): Reference[] =>
+  (tls?.certificates ?? []).flatMap((name, at) => to('certificates', name, `tls.certificates[${at}]`));
 
 export function poolReferences(pool: Pick<PoolRow, 'upstream' | 'health'>): Reference[] {
   const settings = Object.entries({ 'upstream.tls': pool.upstream.tls, 'health.tlsOptions': pool.health.tlsOptions });
@@ -57,9 +73,7 @@ export function referencesIn({ listeners, pools, certificates }: Config): Refere
     ...listeners.flatMap((listener, at) =>
       [
         ...listenerReferences(listener),
-        ...(listener.tls?.certificates ?? []).flatMap((name, index) =>
-          to('certificates', name, `tls.certificates[${index}]`),
-        ),
+        ...presentedReferences(listener),
         ...listener.routes.flatMap((route, index) => routeReferences(route).map(within(`routes[${index}]`))),
       ].map(within(`listeners[${at}]`)),
     ),
