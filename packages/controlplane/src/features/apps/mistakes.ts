@@ -1,16 +1,8 @@
 /** Gives apps the checks for mistakes that a cluster file gets, with the listeners, certificates and secrets that they really use. */
-import type { Config, ErrorDetail } from '@flotilla/shared';
+import type { ErrorDetail } from '@flotilla/shared';
 import { findMistakes, NEWEST_LEVEL } from '@flotilla/shared/schema';
 import type { ReadonlyState } from '../../state-machine/index.ts';
-import {
-  completeListener,
-  EMPTY_DOCUMENT,
-  listenerReferences,
-  poolReferences,
-  readServedItem,
-  type Reference,
-  routeReferences,
-} from '../configuration/state/index.ts';
+import { completeListener, documentWith } from '../configuration/state/index.ts';
 import type { CertificateChoice } from './certificate-choice.ts';
 import { itemsOfDocument, locator } from './locate.ts';
 import { namesIn } from './state/rows.ts';
@@ -33,25 +25,10 @@ export function mistakesOf(
     if (row === undefined) return [];
     const presented = origins.flatMap(({ host }) => choice.chosen(name, host) ?? row.tls?.certificates[0] ?? []);
     const tls = row.tls && { ...row.tls, certificates: [...new Set(presented)] };
-    return { ...row, tls, routes: origins.flatMap(({ routes }) => routes) };
+    return completeListener({ ...row, tls, routes: origins.flatMap(({ routes }) => routes) }, NEWEST_LEVEL);
   });
-  const read = <L extends Reference['list']>(list: L, references: readonly Omit<Reference, 'path'>[]) =>
-    [...new Set(references.flatMap((item) => (item.list === list ? item.name : [])))].flatMap(
-      (name) => readServedItem(after, list, name) ?? [],
-    );
-  const used = [
-    ...listeners.flatMap((row) => [...listenerReferences(row), ...row.routes.flatMap(routeReferences)]),
-    ...listeners.flatMap(({ tls }) => tls?.certificates ?? []).map((name) => ({ list: 'certificates' as const, name })),
-    ...targets.flatMap(({ owns }) => namesIn(owns ?? [], 'pool')).map((name) => ({ list: 'pools' as const, name })),
-  ];
-  const pools = read('pools', used);
-  const config: Config = {
-    ...EMPTY_DOCUMENT,
-    listeners: listeners.map((row) => completeListener(row, NEWEST_LEVEL)),
-    pools,
-    certificates: read('certificates', [...used, ...pools.flatMap(poolReferences)]),
-    secrets: read('secrets', used),
-  };
+  const pools = targets.flatMap(({ owns }) => namesIn(owns ?? [], 'pool'));
+  const config = documentWith(after, listeners, pools);
   const inFile = locator(targets, itemsOfDocument(config), ({ path, message }) => {
     const secret = config.secrets[Number(/^secrets\[(\d+)\]/.exec(path)?.[1])];
     return secret === undefined ? ELSEWHERE : { path: '', message: `secret ${secret.name}: ${message}` };

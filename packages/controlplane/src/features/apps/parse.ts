@@ -1,5 +1,5 @@
 /** Checks an app as far as that needs no cluster. All paths are those of its file. */
-import { type Config, type ErrorDetail, FlotillaError, isObject, KIND_OF, rewordMessage } from '@flotilla/shared';
+import { type Config, type ErrorDetail, type FlotillaError, isObject, KIND_OF } from '@flotilla/shared';
 import {
   type App,
   AppSchema,
@@ -11,16 +11,10 @@ import {
   validateApp,
 } from '@flotilla/shared/apps';
 import { routeFindings } from '@flotilla/shared/runtime';
-import {
-  ERRORS_MAX_COUNT,
-  NEWEST_LEVEL,
-  type Validated,
-  validateConfig,
-  validateRelations,
-} from '@flotilla/shared/schema';
+import { NEWEST_LEVEL, type Validated, validateConfig, validateRelations } from '@flotilla/shared/schema';
 import { canonicalize } from '@flotilla/shared/yaml';
-import { ALL_KEPT, findContentErrors, KEPT_PLACEHOLDER } from '../configuration/index.ts';
-import { type Reference, referencesIn } from '../configuration/state/index.ts';
+import { ALL_KEPT, findContentErrors, invalidInput } from '../configuration/index.ts';
+import { type Reference, referencesIn, withStandIns } from '../configuration/state/index.ts';
 import { itemPath, routePath, within } from './file-paths.ts';
 
 export interface ParsedApp {
@@ -32,11 +26,7 @@ export interface ParsedApp {
 /** The name of the certificate that stands for those which the cluster selects or orders. */
 const PRESENTED = '0-presented';
 
-export function invalidApps(errors: readonly ErrorDetail[]): FlotillaError {
-  const details = errors.slice(0, ERRORS_MAX_COUNT).map(rewordMessage);
-  const message = `the app has ${errors.length} error${errors.length === 1 ? '' : 's'}`;
-  return new FlotillaError('INVALID_CONFIG', message, { details });
-}
+export const invalidApps = (errors: readonly ErrorDetail[]): FlotillaError => invalidInput('app', errors);
 
 export const distinct = (details: readonly ErrorDetail[]): ErrorDetail[] => [
   ...new Map(details.map((detail) => [`${detail.path} ${detail.message}`, detail])).values(),
@@ -73,12 +63,11 @@ function checkRelations(app: App): Validated<ParsedApp> {
     ...(app.certificate ? [{ list: 'certificates', name: app.certificate, path: 'certificate' } as const] : []),
   ];
   const references = used.filter(({ list, name }) => !own[list].some((item) => item.name === name));
-  const config = withPlaceholders(own, references);
-  const related = validateRelations(config);
+  const related = validateRelations(withStandIns(own, references));
   const idle = idleCertificates(app, used);
   const errors = [...(related.ok ? [] : inFile(related.errors)), ...idle.errors];
   if (errors.length > 0) return { ok: false, errors: distinct(errors) };
-  const ofRoutes = config.listeners.flatMap((item) => routeFindings(item));
+  const ofRoutes = own.listeners.flatMap((item) => routeFindings(item));
   const found = [
     ...(related.ok ? related.warnings : []),
     ...ofRoutes.map(({ at, message }) => ({ path: `listeners[0].routes[${at}]`, message })),
@@ -109,28 +98,6 @@ function documentOf(app: App): object {
       ...(app.certificates ?? []),
       { name: PRESENTED, acme: { ...app.acme, domains: names.length > 0 ? names : ['app.invalid'] } },
     ],
-  };
-}
-
-function withPlaceholders(config: Config, references: readonly Reference[]): Config {
-  if (references.length === 0) return config;
-  const named = (wanted: Reference['list'], fields: object) =>
-    [...new Set(references.flatMap(({ list, name }) => (list === wanted ? name : [])))].map((name) => ({
-      name,
-      ...fields,
-    }));
-  const added = validateConfig({
-    pools: named('pools', {}),
-    certificates: named('certificates', { certPem: '-----BEGIN CERTIFICATE-----', keyPem: KEPT_PLACEHOLDER }),
-    secrets: named('secrets', { value: KEPT_PLACEHOLDER }),
-  });
-  if (!added.ok) return config;
-  const { pools, certificates, secrets } = added.config;
-  return {
-    ...config,
-    pools: [...config.pools, ...pools],
-    certificates: [...config.certificates, ...certificates],
-    secrets,
   };
 }
 

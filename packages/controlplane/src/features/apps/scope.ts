@@ -3,7 +3,7 @@ import type { ErrorDetail, TokenScope } from '@flotilla/shared';
 import { type App, DEFAULT_PORTS, type Listener, mainPoolOf, siteOf, widerHosts } from '@flotilla/shared/apps';
 import { DISCOVERED_DEFAULT_COUNT, ERRORS_MAX_COUNT } from '@flotilla/shared/schema';
 import { compileRouting, type ReadonlyState } from '../../state-machine/index.ts';
-import { routeReferences } from '../configuration/state/index.ts';
+import { referencedNames, routeReferences } from '../configuration/state/index.ts';
 import { matchesAny, outOfScope, SCOPE_LIMITS } from '../tokens/index.ts';
 import type { Effect } from './effects.ts';
 import { Holdings } from './holdings.ts';
@@ -11,7 +11,7 @@ import { mayMatch } from './host-views.ts';
 import { within } from './file-paths.ts';
 import type { Proposal } from './proposal.ts';
 import { scopeErrors } from './scope-file.ts';
-import { readRoutes } from './site.ts';
+import { type Origin, readRoutes } from './site.ts';
 import { currentVersion, liveApp, liveApps, namesIn } from './state/rows.ts';
 import type { Target } from './target.ts';
 import { appOf } from './versions.ts';
@@ -85,10 +85,8 @@ export function keepingListeners<P extends Proposal>(state: ReadonlyState, propo
 function foreignItems(own: Holdings, { owns, leftovers, origins, previous }: Target): string[] {
   const { state } = own;
   const before = readRoutes(state, new Set(namesIn(previous?.owns ?? [], 'host')));
-  const poolsOf = (some: readonly Pick<Target['origins'][number], 'routes'>[]): string[] =>
-    some
-      .flatMap(({ routes }) => routes.flatMap(routeReferences))
-      .flatMap(({ list, name }) => (list === 'pools' ? name : []));
+  const referencesOf = ({ routes }: Origin) => routes.flatMap(routeReferences);
+  const poolsOf = (some: readonly Origin[]): string[] => referencedNames(some.flatMap(referencesOf), 'pools');
   const used = new Set(poolsOf([...before.values()].flat()));
   const keys = [...(owns ?? []), ...leftovers];
   const foreign = (kind: 'pool' | 'certificate', names: readonly string[]): string[] =>

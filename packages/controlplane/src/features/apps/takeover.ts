@@ -11,7 +11,13 @@ import {
   widerHosts,
 } from '@flotilla/shared/apps';
 import { DNS_USER } from '../configuration/index.ts';
-import { ownerOf, poolReferences, routeReferences, type StoredRoute } from '../configuration/state/index.ts';
+import {
+  ownerOf,
+  poolReferences,
+  referencedNames,
+  routeReferences,
+  type StoredRoute,
+} from '../configuration/state/index.ts';
 import { isDefaultPool } from '../providers/state/index.ts';
 import type { Batch } from './batch.ts';
 import { positionOn, serverNames } from './certificate-choice.ts';
@@ -120,11 +126,9 @@ export function withKnownIds({ state }: Batch, pool: Pool, applied: Site): Pool 
 
 /** Returns the keys of the pools and certificates that may have served only the replaced routes. */
 export function replacedItems({ state, uses }: Batch, app: App, taken: readonly Origin[]): string[] {
-  const pools = taken.flatMap(({ routes }) => routes.flatMap(routeReferences)).filter(({ list }) => list === 'pools');
-  const ofPools = pools.flatMap(({ name }) => {
-    const row = state.pools.get(name);
-    return row === undefined ? [] : poolReferences(row).filter(({ list }) => list === 'certificates');
-  });
+  const references = taken.flatMap(({ routes }) => routes.flatMap(routeReferences));
+  const pools = referencedNames(references, 'pools');
+  const ofPools = pools.flatMap((name) => state.pools.get(name) ?? []).flatMap(poolReferences);
   const presented = taken.flatMap(({ host, listener }) => {
     const row = state.listeners.get(listener.name);
     // A certificate with further names is meant for further sites.
@@ -133,8 +137,8 @@ export function replacedItems({ state, uses }: Batch, app: App, taken: readonly 
     return uses.choice.named(host).filter((name) => row !== undefined && positionOn(row, name) !== -1 && isOwn(name));
   });
   const keys = [
-    ...pools.map(({ name }) => keyOf('pool', name)),
-    ...[...ofPools.map(({ name }) => name), ...presented].map((name) => keyOf('certificate', name)),
+    ...pools.map((name) => keyOf('pool', name)),
+    ...[...referencedNames(ofPools, 'certificates'), ...presented].map((name) => keyOf('certificate', name)),
   ];
   return [...new Set(keys)].filter((key) => !state.appClaims.has(key));
 }

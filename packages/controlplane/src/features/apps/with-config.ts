@@ -1,10 +1,10 @@
 /** Applies apps together with the rest of the configuration, which is valid only once they are placed in it. */
-import { type Config, type ErrorDetail, FlotillaError, rewordMessage } from '@flotilla/shared';
+import type { Config, ErrorDetail } from '@flotilla/shared';
 import { namesOf, servesHttp, siteOf } from '@flotilla/shared/apps';
 import { ConfigSchema, KEPT_KEY, NEWEST_LEVEL, validateConfig } from '@flotilla/shared/schema';
 import { omitDefaults } from '@flotilla/shared/yaml';
 import type { ReadonlyState } from '../../state-machine/index.ts';
-import { ALL_KEPT, findContentErrors } from '../configuration/index.ts';
+import { ALL_KEPT, findContentErrors, invalidInput, withPaths } from '../configuration/index.ts';
 import { keptValues, planDocument, readList, stateAfter } from '../configuration/state/index.ts';
 import { refuseConflicts } from './batch.ts';
 import { keepApps, originalPaths } from './keep-apps.ts';
@@ -17,18 +17,14 @@ import type { Options, Wish } from './target.ts';
 
 const inConfig = within('config');
 
-function invalidDocument(errors: readonly ErrorDetail[]): FlotillaError {
-  const message = `the configuration has ${errors.length} error${errors.length === 1 ? '' : 's'}`;
-  return new FlotillaError('INVALID_CONFIG', message, { details: errors.map(rewordMessage).map(inConfig) });
-}
+const invalidDocument = (errors: readonly ErrorDetail[]) => withPaths(inConfig, invalidInput('configuration', errors));
 
 /** Runs a step whose errors have paths in the configuration. */
 export function inConfigPaths<T>(step: () => T): T {
   try {
     return step();
   } catch (error) {
-    if (!(error instanceof FlotillaError)) throw error;
-    throw new FlotillaError(error.code, error.message, { hint: error.hint, details: error.details.map(inConfig) });
+    throw withPaths(inConfig, error);
   }
 }
 

@@ -1,12 +1,19 @@
 /** Converts the lenient forms of a document or resource before anything else examines it. */
-import { FlotillaError, rewordMessage } from '@flotilla/shared';
-import { ConfigSchema, type KeptValues, validateConfig } from '@flotilla/shared/schema';
+import { type ErrorDetail, FlotillaError, rewordMessage } from '@flotilla/shared';
+import { ConfigSchema, ERRORS_MAX_COUNT, type KeptValues, validateConfig } from '@flotilla/shared/schema';
 import { canonicalize } from '@flotilla/shared/yaml';
 import type { TSchema } from 'typebox';
 
 export const KEPT_PLACEHOLDER = '-----BEGIN KEPT PRIVATE KEY-----';
 /** Assumes that every key and secret is stored in the cluster. */
 export const ALL_KEPT: KeptValues = { get: () => KEPT_PLACEHOLDER };
+
+export function invalidInput(subject: 'configuration' | 'app', errors: readonly ErrorDetail[]): FlotillaError {
+  const message = `the ${subject} has ${errors.length} error${errors.length === 1 ? '' : 's'}`;
+  return new FlotillaError('INVALID_CONFIG', message, {
+    details: errors.slice(0, ERRORS_MAX_COUNT).map(rewordMessage),
+  });
+}
 
 /** Throws INVALID_CONFIG if a value is refused. The error then also lists what validation would have found. */
 export function canonicalConfig(document: unknown): unknown {
@@ -16,9 +23,7 @@ export function canonicalConfig(document: unknown): unknown {
   const validated = validateConfig(value, ALL_KEPT);
   // Validation would quote a refused value, which may be a URL with a password.
   const others = validated.ok ? [] : validated.errors.filter(({ path }) => !refused.has(path));
-  const details = [...errors, ...others.map(rewordMessage)];
-  const message = `the configuration has ${details.length} error${details.length === 1 ? '' : 's'}`;
-  throw new FlotillaError('INVALID_CONFIG', message, { details });
+  throw invalidInput('configuration', [...errors, ...others]);
 }
 
 /** See `canonicalize` for `usesTls`. */

@@ -53,7 +53,7 @@ async function located(locate: Locate, check: () => Promise<readonly ErrorDetail
   }
 }
 
-function withPaths(locate: Locate, error: unknown): unknown {
+export function withPaths(locate: Locate, error: unknown): unknown {
   if (!(error instanceof FlotillaError) || error.details.length === 0) return error;
   return new FlotillaError(error.code, error.message, {
     hint: error.hint,

@@ -7,11 +7,11 @@ import { resourceRoutes } from './resource-routes.ts';
 import type { ConfigContext } from './submit.ts';
 
 export type { Intention } from './app-gate.ts';
-export { ALL_KEPT, canonicalConfig, KEPT_PLACEHOLDER } from './canonical.ts';
+export { ALL_KEPT, canonicalConfig, invalidInput } from './canonical.ts';
 export { findContentErrors } from './content-checks.ts';
 export { DNS_USER, itemUsers } from './item-users.ts';
 export { refuseDoubts } from './document-writes.ts';
-export { examineDelta, examineDocument, type Examined } from './examine.ts';
+export { examineDelta, examineDocument, type Examined, withPaths } from './examine.ts';
 export { guardOf, type GuardParameters, withGuardParameters } from './guard-query.ts';
 export { KEEP_PARAMETERS, keepCurrentValues, type KeptApps } from './keep.ts';
 export { secretReader } from './planned-mistakes.ts';

@@ -46,7 +46,15 @@ export { backendIds, discoveredId, isDiscovered, markPool, readDiscover } from '
 export { readConfigAt, readDocument, readPlannedParts } from './history.ts';
 export type * from './hooks.ts';
 export { undoInputs } from './inputs.ts';
-export { certificateNames, EMPTY_DOCUMENT, withoutReferences } from './item-relations.ts';
+export {
+  ANY_CERTIFICATE,
+  ANY_POOL,
+  certificateNames,
+  documentWith,
+  EMPTY_DOCUMENT,
+  withoutReferences,
+  withStandIns,
+} from './item-relations.ts';
 export { keptValues, KINDS, ownerOf, rowsOf } from './kinds.ts';
 export { compiledRoute, mergeRoutes, readProvidedRoutes } from './merged-routes.ts';
 export type { Change, ConfigCommand, ConfigPlan, Planned, PlannedOk, ResourceCommand } from './plan-result.ts';

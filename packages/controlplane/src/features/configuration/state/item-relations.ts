@@ -30,13 +30,35 @@ import {
   secretsOfPool,
   validateConfig,
   type ValidatedConfig,
+  validatePool,
   validateRelations,
 } from '@flotilla/shared/schema';
 import { KINDS } from './kinds.ts';
 import { readItem, readList, readSettings, steeringOf, steeringPart } from './reads.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
+import { type Reference, referencedNames } from './references.ts';
 
 export const EMPTY_DOCUMENT = (validateConfig({}) as Extract<ValidatedConfig, { ok: true }>).config;
+
+export const ANY_POOL = (validatePool({ name: 'pool' }) as { readonly value: PoolConfig }).value;
+export const ANY_CERTIFICATE = {
+  name: 'any',
+  certPem: '-----BEGIN CERTIFICATE-----',
+  keyPem: '-----BEGIN PRIVATE KEY-----',
+};
+
+/** Adds a valid item for each reference, so that the rest can be validated without the real ones. */
+export function withStandIns(config: Config, references: readonly Pick<Reference, 'list' | 'name'>[]): Config {
+  return {
+    ...config,
+    pools: [...config.pools, ...referencedNames(references, 'pools').map((name) => ({ ...ANY_POOL, name }))],
+    certificates: [
+      ...config.certificates,
+      ...referencedNames(references, 'certificates').map((name) => ({ ...ANY_CERTIFICATE, name })),
+    ],
+    secrets: [...config.secrets, ...referencedNames(references, 'secrets').map((name) => ({ name, value: name }))],
+  };
+}
 
 /** Builds a small document that has the item at position 0, or returns null if the whole document is needed. */
 const DOCUMENTS = { pools: poolDocument, certificates: certificateDocument, secrets: secretDocument };
@@ -140,12 +162,17 @@ function listenerWarnings(
   return own.map(({ path, message }) => ({ path: path.slice(prefix.length), message }));
 }
 
-/** Builds a document from the given listeners, the steering settings, and the resources that they refer to. */
-function documentWith(state: ReadonlyState, listeners: readonly ListenerConfig[]): Config {
+/** Builds a document from the given listeners and pools, the steering settings, and the resources that they refer to. */
+export function documentWith(
+  state: ReadonlyState,
+  listeners: readonly ListenerConfig[],
+  poolNames: readonly string[] = [],
+): Config {
   const read = <L extends ListName>(list: L, names: readonly (string | null)[]) =>
     [...new Set(names)].flatMap((name) => readItem(state, list, name ?? '') ?? []);
   const { steering } = steeringPart(steeringOf(state), NEWEST_LEVEL);
   const pools = read('pools', [
+    ...poolNames,
     ...listeners.flatMap(({ routes }) =>
       routes.flatMap(({ pool, split }) => [pool, ...split.map((target) => target.pool)]),
     ),

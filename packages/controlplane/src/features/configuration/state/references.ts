@@ -19,6 +19,12 @@ export interface Reference {
 const to = (list: Reference['list'], name: string | null | undefined, path: string): Reference[] =>
   name ? [{ list, name, path }] : [];
 
+/** Returns each name once. */
+export const referencedNames = (
+  references: readonly Pick<Reference, 'list' | 'name'>[],
+  list: Reference['list'],
+): string[] => [...new Set(references.flatMap((item) => (item.list === list ? item.name : [])))];
+
 const within = (prefix: string) => (item: Reference) => ({ ...item, path: `${prefix}.${item.path}` });
 
 function ofFilters(filters: StoredRoute['filters'] = []): Reference[] {

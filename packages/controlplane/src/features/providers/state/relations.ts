@@ -1,23 +1,26 @@
 /** Validates a provided resource with the rules of the configuration, in a document that has only what it refers to. */
-import { type Config, KIND_OF, type ListName, type PoolConfig } from '@flotilla/shared';
-import { validatePool, validateRelations } from '@flotilla/shared/schema';
+import { type Config, KIND_OF, type ListName } from '@flotilla/shared';
+import { validateRelations } from '@flotilla/shared/schema';
 import { clusterLevel } from '../../../state/feature-level.ts';
 import type { ListRows } from '../../../state/rows.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
-import { EMPTY_DOCUMENT, readServedItem, type Reference, withoutReferences } from '../../configuration/state/index.ts';
+import {
+  EMPTY_DOCUMENT,
+  readServedItem,
+  type Reference,
+  referencedNames,
+  withoutReferences,
+  withStandIns,
+} from '../../configuration/state/index.ts';
 import { rejected } from './reviewer.ts';
 
-export const ANY_POOL = (validatePool({ name: 'pool' }) as { readonly value: PoolConfig }).value;
 const POSITION = /^\w+\[0\](\.routes\[0\])?\.?/;
 
 export type References = readonly Pick<Reference, 'list' | 'name' | 'isOptional'>[];
 
-const required = (references: References, list: Reference['list']): string[] =>
-  references.flatMap((item) => (item.list === list && !item.isOptional ? item.name : []));
-
 export const needsOf = (references: References): string[] =>
   (['certificates', 'pools', 'secrets'] as const).flatMap((list) =>
-    required(references, list).map((name) => `${KIND_OF[list]}/${name}`),
+    references.flatMap((item) => (item.list === list && !item.isOptional ? `${KIND_OF[list]}/${item.name}` : [])),
   );
 
 /** Returns null if the items of `part` are valid. The referenced items are valid already, so stand-ins replace them. */
@@ -26,19 +29,15 @@ export function relationError(
   part: Partial<Config>,
   references: References,
 ): { readonly reason: string } | null {
-  const present = (list: Reference['list']): string[] =>
-    [...new Set(required(references, list))].filter((name) => state[list].has(name));
-  const certificates = present('certificates').flatMap((name) => {
+  const present = references.filter(({ list, name, isOptional }) => !isOptional && state[list].has(name));
+  const certificates = referencedNames(present, 'certificates').flatMap((name) => {
     const item = readServedItem(state, 'certificates', name);
     return item === undefined ? [] : withoutReferences(item);
   });
-  const document: Config = {
-    ...EMPTY_DOCUMENT,
-    ...part,
-    pools: [...(part.pools ?? []), ...present('pools').map((name) => ({ ...ANY_POOL, name }))],
-    certificates: [...(part.certificates ?? []), ...certificates],
-    secrets: [...(part.secrets ?? []), ...present('secrets').map((name) => ({ name, value: name }))],
-  };
+  const document = withStandIns(
+    { ...EMPTY_DOCUMENT, ...part, certificates: [...(part.certificates ?? []), ...certificates] },
+    present.filter(({ list }) => list !== 'certificates'),
+  );
   const validated = validateRelations(document, clusterLevel(state));
   return validated.ok ? null : rejected(validated.errors, POSITION);
 }

@@ -20,8 +20,8 @@ import Type from 'typebox';
 import { textField } from '../../../state/command-schema.ts';
 import { clusterLevel } from '../../../state/feature-level.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
-import { type ProvidedRouteRow, routeReferences } from '../../configuration/state/index.ts';
-import { ANY_POOL, needsOf, type References, relationError } from './relations.ts';
+import { ANY_CERTIFICATE, ANY_POOL, type ProvidedRouteRow, routeReferences } from '../../configuration/state/index.ts';
+import { needsOf, type References, relationError } from './relations.ts';
 import { type Attempt, claimOwner, isSameJson, rejected, type Reviewer, roomFor, selectClaim } from './reviewer.ts';
 import type { Claim } from './tables.ts';
 
@@ -34,7 +34,6 @@ interface Decision {
 }
 
 const GivenSchema = closed({ listener: id('Listener.'), order: textField, route: Type.Unknown() });
-const ANY_CERTIFICATE = { name: 'any', certPem: '-----BEGIN CERTIFICATE-----', keyPem: '-----BEGIN PRIVATE KEY-----' };
 const ANY_LISTENER = (
   validateItem(ListenerSchema, NEWEST_LEVEL, {
     name: 'any',
