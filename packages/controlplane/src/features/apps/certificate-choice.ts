@@ -3,12 +3,12 @@ import type { StoredCertificate, StoredListener } from '@flotilla/shared';
 import { wildcardOf } from '@flotilla/shared/apps';
 import { certificateFacts } from '@flotilla/shared/runtime';
 import { acmeDomains } from '@flotilla/shared/schema';
-import type { ReadonlyState } from '../../state-machine/index.ts';
+import { DigestCache, type ReadonlyState } from '../../state-machine/index.ts';
 import { servedCertificate } from '../configuration/state/index.ts';
 
 const namesByRow = new WeakMap<object, readonly string[]>();
 const positionsByList = new WeakMap<object, ReadonlyMap<string, number>>();
-const indexes = new WeakMap<object, Index>();
+const indexes = new DigestCache<ReadonlyMap<string, readonly string[]>>();
 
 /** Returns the server names of a certificate. A CA bundle has none. */
 export function serverNames(row: StoredCertificate | undefined): readonly string[] {
@@ -32,23 +32,14 @@ export function positionOn({ tls }: StoredListener, name: string): number {
 export const isListedAnywhere = ({ listeners }: ReadonlyState, name: string): boolean =>
   Iterator.from(listeners.entries()).some(([, row]) => row.protocol === 'https' && positionOn(row, name) !== -1);
 
-interface Index {
-  readonly digest: string;
-  /** The certificates that have each server name. */
-  readonly byServerName: ReadonlyMap<string, readonly string[]>;
-}
-
-function indexOf(state: ReadonlyState): Index {
-  const { certificates } = state;
-  const digest = `${certificates.lo} ${certificates.hi}`;
-  const known = indexes.get(certificates);
-  if (known?.digest === digest) return known;
-  const index = { digest, byServerName: new Map<string, string[]>() };
-  for (const [name, row] of certificates.entries())
-    for (const serverName of serverNames(row)) index.byServerName.getOrInsert(serverName, []).push(name);
-  indexes.set(certificates, index);
-  return index;
-}
+/** Returns the certificates that have each server name. */
+const indexOf = ({ certificates }: ReadonlyState) =>
+  indexes.get(certificates, [certificates.lo, certificates.hi], () => {
+    const index = new Map<string, string[]>();
+    for (const [name, row] of certificates.entries())
+      for (const serverName of serverNames(row)) index.getOrInsert(serverName, []).push(name);
+    return index;
+  });
 
 export class CertificateChoice {
   readonly #state: ReadonlyState;
@@ -66,10 +57,7 @@ export class CertificateChoice {
 
   /** Returns the certificates that have exactly this server name. */
   named(serverName: string): string[] {
-    const all = new Set([
-      ...(indexOf(this.#base).byServerName.get(serverName) ?? []),
-      ...(this.#changed.get(serverName) ?? []),
-    ]);
+    const all = new Set([...(indexOf(this.#base).get(serverName) ?? []), ...(this.#changed.get(serverName) ?? [])]);
     return [...all].filter((name) => serverNames(this.#state.certificates.get(name)).includes(serverName));
   }
 

@@ -5,7 +5,7 @@ import type { ReadonlyState } from '../../state-machine/index.ts';
 import { planDocument, readConfig, readConfigAt, referencesIn, stateAfter } from '../configuration/state/index.ts';
 import { editsOf } from './edits.ts';
 import { shapeOf } from './keep-apps.ts';
-import { readRoutes, type Site, withoutStates } from './site.ts';
+import { readRoutes, routesOfApps, type Site, withoutStates } from './site.ts';
 import { keyOf, liveApps, namesIn } from './state/rows.ts';
 import type { AppRow } from './state/tables.ts';
 import { readLiveApp, siteOfVersion } from './versions.ts';
@@ -51,9 +51,8 @@ export function isUnchangedFor(state: ReadonlyState, document: unknown, revision
 /** Returns each app as it is, and as the configuration would make it. */
 function compared(state: ReadonlyState, config: Config, rows: readonly AppRow[]) {
   if (rows.length === 0) return [];
-  const hosts = new Set(rows.flatMap(({ owns }) => namesIn(owns, 'host')));
   const planned = stateAfter(state, planDocument(state, config));
-  const [routes, plannedRoutes] = [readRoutes(state, hosts), readRoutes(planned, hosts)];
+  const [routes, plannedRoutes] = [routesOfApps(state, rows), routesOfApps(planned, rows)];
   return rows.map((row) => ({
     row,
     before: readLiveApp(state, routes, row),

@@ -20,6 +20,7 @@ import {
   type LiveRoutes,
   type Origin,
   originsOf,
+  originsOfApp,
   readPool,
   readSite,
   type Site,
@@ -228,10 +229,8 @@ export const planDeletion = (row: AppRow): Target => ({ ...unchanged(row), owns:
 
 /** Changes some routes of an app, and nothing else. */
 export function planRoutes(routes: LiveRoutes, row: AppRow, change: (route: StoredRoute) => StoredRoute): Target {
-  const origins = namesIn(row.owns, 'host')
-    .flatMap((host) => routes.get(host) ?? [])
-    .map((origin) => ({ ...origin, routes: origin.routes.map(change), certificates: [] }));
-  return { ...unchanged(row), origins };
+  const changed = (origin: Origin) => ({ ...origin, routes: origin.routes.map(change), certificates: [] });
+  return { ...unchanged(row), origins: originsOfApp(routes, row).map(changed) };
 }
 
 /** Starts maintenance, or ends it if `filter` is null. */

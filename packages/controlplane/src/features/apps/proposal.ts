@@ -14,7 +14,7 @@ import { mistakesOf } from './mistakes.ts';
 import { invalidApps, parseApp } from './parse.ts';
 import { planApp, planDeletion, planMaintenance, planRoutes } from './plan-app.ts';
 import { checkNames, reviewTargets } from './review.ts';
-import { type LiveRoutes, readRoutes } from './site.ts';
+import { type LiveRoutes, routesOfApps } from './site.ts';
 import type { AppRecord } from './state/commands.ts';
 import { currentVersion, liveApp, namesIn } from './state/rows.ts';
 import type { AppRow } from './state/tables.ts';
@@ -71,7 +71,7 @@ export function proposeRollback(
   options: Options,
 ): Proposal {
   const row = liveApp(state, name);
-  const routes = readRoutes(state, new Set(namesIn(row?.owns ?? [], 'host')));
+  const routes = routesOfApps(state, row ? [row] : []);
   const shiftBack = row && revision === undefined ? proposeShiftBack(state, row, routes, options.node) : null;
   const proposal = shiftBack ?? proposeVersion(state, name, revision, options);
   const planned = proposal.targets.flatMap(({ origins }) => origins).flatMap((origin) => origin.routes);
@@ -102,7 +102,7 @@ function proposeShiftBack(state: ReadonlyState, row: AppRow, routes: LiveRoutes,
 
 export function proposeDeletion(state: ReadonlyState, name: string, node: NodePorts): Proposal {
   const row = existingApp(state, name);
-  return proposalOf(state, readRoutes(state, new Set(namesIn(row.owns, 'host'))), [planDeletion(row)], node);
+  return proposalOf(state, routesOfApps(state, [row]), [planDeletion(row)], node);
 }
 
 export function proposeMaintenance(
@@ -112,7 +112,7 @@ export function proposeMaintenance(
   node: NodePorts,
 ): Proposal {
   const row = existingApp(state, name);
-  const routes = readRoutes(state, new Set(namesIn(row.owns, 'host')));
+  const routes = routesOfApps(state, [row]);
   const proposal = proposalOf(state, routes, [planMaintenance(state, routes, row, filter)], node);
   return { ...proposal, summary: `maintenance of app ${name} ${filter === null ? 'ended' : 'started'}` };
 }

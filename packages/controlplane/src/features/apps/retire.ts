@@ -6,7 +6,7 @@ import { EMPTY_DELTA } from '../configuration/state/index.ts';
 import { CertificateChoice } from './certificate-choice.ts';
 import { findLeftovers } from './leftovers.ts';
 import { planRoutes } from './plan-app.ts';
-import { readRoutes } from './site.ts';
+import { routesOfApps } from './site.ts';
 import { basisOf } from './state/basis.ts';
 import { currentVersion, keyOf, liveApps, namesIn } from './state/rows.ts';
 import { interimsOf } from './versions.ts';
@@ -17,7 +17,7 @@ export function retirement(state: ReadonlyState): Draft | null {
     (row) => interimsOf(row).length > 0 && !state.guardedChanges.has(String(currentVersion(row).revision)),
   );
   if (rows.length === 0) return null;
-  const routes = readRoutes(state, new Set(rows.flatMap(({ owns }) => namesIn(owns, 'host'))));
+  const routes = routesOfApps(state, rows);
   const choice = new CertificateChoice(state);
   const targets = rows.map((row) => {
     const [target, leftovers] = [planRoutes(routes, row, (route) => route), interimsOf(row)];

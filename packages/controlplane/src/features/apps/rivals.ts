@@ -1,6 +1,6 @@
 /** Tells those who have lost a host to an app, and whom no refusal could reach: providers, and the owners of wildcards. */
 import { siteOf, widerHosts } from '@flotilla/shared/apps';
-import type { ReadonlyState } from '../../state-machine/index.ts';
+import { DigestCache, type ReadonlyState } from '../../state-machine/index.ts';
 import type { Finding } from '../../node/finding.ts';
 import { keyOf, namesIn } from './state/rows.ts';
 import type { AppRow } from './state/tables.ts';
@@ -10,18 +10,12 @@ const WARNINGS_MAX_COUNT = 20;
 const TAKEN_REPORTED_MS = 24 * 3_600_000;
 
 /** The problems are evaluated far more often than routes change. */
-function cached<T>(find: (state: ReadonlyState) => T): (state: ReadonlyState) => T {
-  const results = new WeakMap<object, { readonly digest: string; readonly result: T }>();
-  return (state) => {
-    const { providedRoutes, appClaims, meta } = state;
-    const digest = `${providedRoutes.lo} ${providedRoutes.hi} ${meta.revision}`;
-    if (results.get(appClaims)?.digest !== digest) results.set(appClaims, { digest, result: find(state) });
-    return results.get(appClaims)?.result as T;
-  };
-}
+const [rivals, taken] = [new DigestCache<string[]>(), new DigestCache<Finding[]>()];
 
-export const providedRivals = cached(findRivals);
-const allTaken = cached(findTaken);
+export function providedRivals(state: ReadonlyState): string[] {
+  const { providedRoutes, meta } = state;
+  return rivals.get(providedRoutes, [providedRoutes.lo, providedRoutes.hi, meta.revision], () => findRivals(state));
+}
 
 function findRivals({ providedRoutes, appClaims, listeners }: ReadonlyState): string[] {
   if (appClaims.size === 0) return [];
@@ -45,7 +39,8 @@ function findRivals({ providedRoutes, appClaims, listeners }: ReadonlyState): st
 
 /** Reports the names that an app has recently taken from the wildcard of another one. */
 export function takenHosts(state: ReadonlyState): Finding[] {
-  return allTaken(state)
+  return taken
+    .get(state.apps, [state.meta.revision], () => findTaken(state))
     .filter(({ sinceLogMs = 0 }) => state.meta.logTimeMs < sinceLogMs + TAKEN_REPORTED_MS)
     .slice(0, WARNINGS_MAX_COUNT);
 }

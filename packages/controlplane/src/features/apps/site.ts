@@ -23,6 +23,7 @@ import type { PoolRow } from '../../state/rows.ts';
 import { rowsOf, type StoredRoute } from '../configuration/state/index.ts';
 import { isListedAnywhere } from './certificate-choice.ts';
 import { namesIn } from './state/rows.ts';
+import type { AppRow } from './state/tables.ts';
 
 export type SitePool = Omit<PoolRow, 'backends'> & { readonly backends: readonly StoredBackend[] };
 /** The settings of a listener, without its name, routes and certificates. */
@@ -59,6 +60,12 @@ export function readRoutes(state: ReadonlyState, hosts: ReadonlySet<string>): Li
   }
   return found;
 }
+
+export const routesOfApps = (state: ReadonlyState, rows: readonly AppRow[]): LiveRoutes =>
+  readRoutes(state, new Set(rows.flatMap(({ owns }) => namesIn(owns, 'host'))));
+
+export const originsOfApp = (routes: LiveRoutes, { owns }: AppRow): Origin[] =>
+  namesIn(owns, 'host').flatMap((host) => routes.get(host) ?? []);
 
 export function originName(host: string, { protocol, port }: Pick<ListenerRef, 'protocol' | 'port'>): string {
   const isDefault = port === DEFAULT_PORTS[protocol === 'https' ? 'https' : 'http'];

@@ -12,6 +12,7 @@ import {
   expandedSite,
   type LiveRoutes,
   type Origin,
+  originsOfApp,
   readRoutes,
   readSite,
   type Site,
@@ -83,8 +84,7 @@ export interface LiveApp {
 export function readLiveApp(state: ReadonlyState, routes: LiveRoutes, row: AppRow): LiveApp {
   const version = currentVersion(row);
   const expansions = [...new Set([version, appliedVersion(row)])].map(expansionOf);
-  const found = namesIn(row.owns, 'host').flatMap((host) => routes.get(host) ?? []);
-  const origins = byOrigin(found, namesOf(expansions[0]?.listeners ?? []));
+  const origins = byOrigin(originsOfApp(routes, row), namesOf(expansions[0]?.listeners ?? []));
   // The app also owns the certificates that came with a takeover, but its file says nothing about them.
   const listed = new Set(
     expansions.flatMap(({ certificates }) => certificates.map(({ name }) => keyOf('certificate', name))),

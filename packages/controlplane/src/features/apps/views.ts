@@ -1,22 +1,22 @@
 /** Describes apps for the API. Everything but their versions is derived from the live resources. */
+import { hash } from 'node:crypto';
 import { type AppDetail, type AppSummary, isInService } from '@flotilla/shared';
 import { slicer } from '../../node/slicer.ts';
-import { backendKey, type ReadonlyState } from '../../state-machine/index.ts';
+import { backendKey, DigestCache, type ReadonlyState } from '../../state-machine/index.ts';
 import { byCodeUnit } from '../../state/table.ts';
 import { backendIds } from '../configuration/state/index.ts';
 import { currentDeployments } from '../deployments/index.ts';
 import { type DeploymentRow, viewOf } from '../deployments/state/index.ts';
-import { isListedAnywhere } from './certificate-choice.ts';
 import { type NodePorts, urlOf } from './client-ports.ts';
 import { editsOf } from './edits.ts';
 import { isClosed } from './maintenance.ts';
-import { type LiveRoutes, readRoutes, withoutStates } from './site.ts';
+import { byOrigin, type LiveRoutes, originsOfApp, readSite, routesOfApps, withoutStates } from './site.ts';
 import { currentVersion, keyOf, liveApps, namesIn } from './state/rows.ts';
 import type { AppRow } from './state/tables.ts';
 import { appOf, existingApp, readLiveApp, versionOfApps } from './versions.ts';
 
 /** Comparing an app with its resources takes most of the time of a list, and rows are immutable. */
-const comparisons = new WeakMap<AppRow, { readonly inputs: readonly unknown[]; readonly isEdited: boolean }>();
+const comparisons = new DigestCache<boolean>();
 
 function liveEdits(state: ReadonlyState, routes: LiveRoutes, row: AppRow) {
   const { current, site } = readLiveApp(state, routes, row);
@@ -28,25 +28,8 @@ function liveEdits(state: ReadonlyState, routes: LiveRoutes, row: AppRow) {
 }
 
 function isEdited(state: ReadonlyState, routes: LiveRoutes, row: AppRow): boolean {
-  const { owns } = row;
-  const pools = namesIn(owns, 'pool').flatMap((name) => state.pools.get(name) ?? []);
-  const inputs = [
-    ...namesIn(owns, 'host')
-      .flatMap((host) => routes.get(host) ?? [])
-      .flatMap(({ listener, routes: own }) => [listener.port, listener.protocol, ...own]),
-    ...pools.flatMap((pool) => [
-      pool,
-      ...pool.backends.map((id) => state.backends.get(backendKey(pool.name, id))?.config),
-    ]),
-    ...namesIn(owns, 'certificate').flatMap((name) => [state.certificates.get(name), isListedAnywhere(state, name)]),
-    ...namesIn(owns, 'listener').map((name) => state.listeners.get(name)),
-  ];
-  const known = comparisons.get(row);
-  if (known?.inputs.length === inputs.length && known.inputs.every((input, at) => input === inputs[at]))
-    return known.isEdited;
-  const comparison = { inputs, isEdited: liveEdits(state, routes, row).length > 0 };
-  comparisons.set(row, comparison);
-  return comparison.isEdited;
+  const site = JSON.stringify(readSite(state, byOrigin(originsOfApp(routes, row)), row.owns));
+  return comparisons.get(row, [hash('sha1', site)], () => liveEdits(state, routes, row).length > 0);
 }
 
 interface Surroundings {
@@ -88,7 +71,7 @@ function summaryOf(state: ReadonlyState, row: AppRow, { routes, node, deployment
 
 export async function listApps(state: ReadonlyState, node: NodePorts): Promise<AppSummary[]> {
   const rows = liveApps(state).sort((a, b) => byCodeUnit(a.name, b.name));
-  const routes = readRoutes(state, new Set(rows.flatMap(({ owns }) => namesIn(owns, 'host'))));
+  const routes = routesOfApps(state, rows);
   const surroundings = { routes, node, deployments: currentDeployments(state) };
   const items: AppSummary[] = [];
   const pause = slicer();
@@ -101,7 +84,7 @@ export async function listApps(state: ReadonlyState, node: NodePorts): Promise<A
 
 export function describeApp(state: ReadonlyState, name: string, node: NodePorts): AppDetail {
   const row = existingApp(state, name);
-  const routes = readRoutes(state, new Set(namesIn(row.owns, 'host')));
+  const routes = routesOfApps(state, [row]);
   const app = appOf(currentVersion(row));
   const accepted = row.versions.filter(({ undoneRevision }) => undoneRevision === undefined);
   return {

@@ -4,7 +4,7 @@
  */
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import { Durations } from '../../host/durations.ts';
-import { backendKey, type ReadonlyState } from '../../state-machine/index.ts';
+import { backendKey, DigestCache, type ReadonlyState } from '../../state-machine/index.ts';
 import { backendIds } from './state/found-backends.ts';
 
 /** Maximum number of drains to end per run, because the other leader tasks wait for this one. */
@@ -19,8 +19,7 @@ interface Drain {
 export class BackendDrains {
   readonly #host: ClusterHost;
   readonly #durations = new Durations();
-  /** Caches the names of the pools that have a drain deadline, for one digest of the pools. */
-  #pools = { digest: '', names: [] as readonly string[] };
+  readonly #pools = new DigestCache<readonly string[]>();
 
   constructor(host: ClusterHost) {
     this.#host = host;
@@ -49,14 +48,10 @@ export class BackendDrains {
   }
 
   #poolsWithDeadline(): readonly string[] {
-    const { state } = this.#host;
-    const digest = `${state.pools.lo}.${state.pools.hi}`;
-    if (digest !== this.#pools.digest) {
-      const names: string[] = [];
-      for (const [name, row] of state.pools.entries()) if ((row.drainDeadlineMs ?? 0) > 0) names.push(name);
-      this.#pools = { digest, names };
-    }
-    return this.#pools.names;
+    const { pools } = this.#host.state;
+    return this.#pools.get(pools, [pools.lo, pools.hi], () =>
+      Array.from(pools.entries()).flatMap(([name, row]) => ((row.drainDeadlineMs ?? 0) > 0 ? name : [])),
+    );
   }
 }
 

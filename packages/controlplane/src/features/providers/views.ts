@@ -4,7 +4,7 @@ import type { ClusterHost } from '../../host/cluster-host.ts';
 import { type Family, sample } from '../../metrics/exposition.ts';
 import { type Finding, findingOf, RESTART_GRACE_MS, WORK_GRACE_MS } from '../../node/finding.ts';
 import { isFullMesh } from '../../state/full-mesh.ts';
-import type { ReadonlyState } from '../../state-machine/index.ts';
+import { DigestCache, type ReadonlyState } from '../../state-machine/index.ts';
 import { CONFLICT_WARNINGS_MAX_COUNT, LISTED_REJECTIONS_MAX_COUNT } from './limits.ts';
 import { nodeReports } from './node-reports.ts';
 import type { Source } from './state/commands.ts';
@@ -101,20 +101,16 @@ export function providerFindings(state: ReadonlyState, members: readonly MemberS
   });
 }
 
-/** The problems are evaluated far more often than routes change. `digest` covers all that the warnings depend on. */
-const conflictsCache = new WeakMap<object, { readonly digest: string; readonly warnings: string[] }>();
+/** The problems are evaluated far more often than routes change. */
+const conflictsCache = new DigestCache<string[]>();
 
 /** Warns about equal routes to different pools. Nodes cannot detect them, because each sees only its own source. */
 export function routeConflicts(state: ReadonlyState): string[] {
   const providers = new Set(nodeReports(state).map(({ provider }) => provider));
   if (providers.size === 0) return [];
   const { providedRoutes, endpoints } = state;
-  const digest = [providedRoutes.lo, providedRoutes.hi, endpoints.lo, endpoints.hi, ...providers].join();
-  const cached = conflictsCache.get(providedRoutes);
-  if (cached?.digest === digest) return cached.warnings;
-  const warnings = findConflicts(state, providers);
-  conflictsCache.set(providedRoutes, { digest, warnings });
-  return warnings;
+  const inputs = [providedRoutes.lo, providedRoutes.hi, endpoints.lo, endpoints.hi, ...providers];
+  return conflictsCache.get(providedRoutes, inputs, () => findConflicts(state, providers));
 }
 
 function findConflicts(state: ReadonlyState, providers: ReadonlySet<string>): string[] {
