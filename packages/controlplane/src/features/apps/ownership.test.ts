@@ -88,10 +88,10 @@ describe('names', () => {
     ]);
   });
 
-  it('takes a name from a wildcard app, and warns if a route ahead takes its requests', () => {
+  it('takes a name from a wildcard app, and is listed as affected by a route that is put ahead of it', () => {
     log.apply(appOf('wild', { hosts: ['*.test'] }));
     log.apply(appOf('shop'));
-    log.must({
+    const { affectedApps } = log.write({
       type: 'resource.put',
       kind: 'route',
       listener: 'http',
@@ -99,8 +99,8 @@ describe('names', () => {
       before: 'shop',
       value: { match: { pathPrefix: '/static' }, pool: 'wild' },
     });
-    expect(warningsOf(log.apply(appOf('shop', { filters: [{ type: 'compress' }] })))).toContain(
-      'routes[0] of listener http comes first',
+    expect(affectedApps).toContainEqual(
+      expect.objectContaining({ name: 'shop', effects: ['http://shop.test gets other routes or rules'] }),
     );
   });
 

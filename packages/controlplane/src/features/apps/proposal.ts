@@ -57,9 +57,8 @@ export function proposeApps(state: ReadonlyState, wishes: readonly Wish[], optio
   const targets = wishes.map((wish) => planApp(batch, wish));
   const ownerOf = checkNames(batch, wishes, targets);
   const proposal = proposalOf(state, batch.routes, targets, options.node);
-  const { delta } = proposal;
-  const { after, uses } = previewDelta(state, delta);
-  const found = reviewTargets({ batch, delta, ownerOf, after, uses }, targets);
+  const { after, uses } = previewDelta(state, proposal.delta);
+  const found = reviewTargets({ batch, ownerOf, after, uses }, targets);
   const mistakes = mistakesOf(targets, { after, choice: uses.choice }, options.readSecret).map(rewordMessage);
   return { ...proposal, warnings: [...proposal.warnings, ...found, ...mistakes] };
 }

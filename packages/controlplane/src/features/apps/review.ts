@@ -1,10 +1,9 @@
 /** Checks how a planned change of apps affects other sites, and how those affect the apps. */
-import { type ErrorDetail, KIND_OF, refusesAll } from '@flotilla/shared';
-import { isConditional, type ListenerRef, siteOf, widerHosts, wildcardOf } from '@flotilla/shared/apps';
+import { type ErrorDetail, KIND_OF } from '@flotilla/shared';
+import { type ListenerRef, servesHttp, widerHosts, wildcardOf } from '@flotilla/shared/apps';
 import { certificateFacts } from '@flotilla/shared/runtime';
-import { acmeWarnings, answerableChallenges } from '@flotilla/shared/schema';
-import { clusterLevel, type ReadonlyState } from '../../state-machine/index.ts';
-import { type Delta, rowsOf, servedCertificate, readSettings, steeringOf } from '../configuration/state/index.ts';
+import type { ReadonlyState } from '../../state-machine/index.ts';
+import { challengeWarnings, rowsOf, servedCertificate } from '../configuration/state/index.ts';
 import { type Batch, refuseConflicts } from './batch.ts';
 import { positionOn, serverNames } from './certificate-choice.ts';
 import { unpublishedWarnings } from './client-ports.ts';
@@ -49,7 +48,6 @@ export function checkNames(batch: Batch, wishes: readonly Wish[], targets: reado
 
 export interface Review {
   readonly batch: Batch;
-  readonly delta: Delta;
   readonly after: ReadonlyState;
   readonly uses: Uses;
   readonly ownerOf: OwnerOf;
@@ -57,13 +55,12 @@ export interface Review {
 
 /** Throws if a certificate would go to the wrong site. Returns warnings. */
 export function reviewTargets(review: Review, targets: readonly Target[]): ErrorDetail[] {
-  const ahead = routesAhead(review);
   const found = targets.map((target) => {
     const ofOrigins = target.origins.map((origin) => certificateFindings(review, target, origin));
     const warnings = [
       ...ofOrigins.flatMap((findings) => findings.warnings),
       ...orderWarnings(review, target),
-      ...hostWarnings(review, target, ahead),
+      ...wildcardWarnings(review, target),
       ...listenerWarnings(review, target),
     ];
     const inRequest = (details: readonly ErrorDetail[]) => distinct(details).map(within(target.prefix));
@@ -149,80 +146,36 @@ function displacedHosts({ batch, after, uses }: Review, { owns }: Target, listen
 }
 
 function orderWarnings({ after, batch }: Review, { app, certificates }: Target): ErrorDetail[] {
+  const hasHook = Boolean(batch.options.node.acmeDnsHook);
   return certificates.flatMap(({ name }) => {
     const acme = after.certificates.get(name)?.acme;
-    if (acme === undefined) return [];
-    const { dns } = steeringOf(after);
-    const answerable = answerableChallenges(
-      Array.from(after.listeners.entries(), ([, row]) => row),
-      dns,
-      readSettings(after),
-    );
-    const hook = batch.options.node.acmeDnsHook ? ({ 'dns-01': 'all' } as const) : {};
-    return acmeWarnings(
-      acme,
-      certificatePath(app, name, '.acme'),
-      { ...answerable, ...hook },
-      { dns, level: clusterLevel(after) },
-    );
+    return acme ? challengeWarnings(after, acme, { path: certificatePath(app, name, '.acme'), hasHook }) : [];
   });
 }
 
-/** Finds, for each host whose routes change, a route for many hosts that comes first. Refusals are meant to. */
-function routesAhead({ batch, delta, after }: Review): Map<string, string> {
-  const [found, hosts] = [new Map<string, string>(), new Set(delta.hosts)];
-  const hasWider = delta.hosts.some((host) => widerHosts(host).some((wider) => batch.routes.has(wider)));
-  for (const [name, { routes }] of hasWider ? after.listeners.entries() : []) {
-    const takers = new Map<string, number>();
-    routes.forEach((route, at) => {
-      const host = siteOf(route);
-      const takerAt = hosts.has(host) ? widerHosts(host).flatMap((wider) => takers.get(wider) ?? [])[0] : undefined;
-      if (takerAt !== undefined) found.set(host, `routes[${takerAt}] of listener ${name}`);
-      const isTaker = host.startsWith('*') && !route.match.hostRegex && !(isConditional(route) && refusesAll(route));
-      if (isTaker) takers.getOrInsert(host, at);
-    });
-  }
-  return found;
-}
-
-function hostWarnings(
-  review: Review,
-  { app, previous, origins }: Target,
-  ahead: ReadonlyMap<string, string>,
-): ErrorDetail[] {
-  const { batch, ownerOf } = review;
-  return app.hosts.flatMap((host, at) => {
-    const isNew = previous?.owns.includes(keyOf('host', host)) !== true;
-    const wider = widerHosts(host).find((item) => ownerOf(keyOf('host', item)) !== undefined);
-    const owner = wider !== undefined ? ownerOf(keyOf('host', wider)) : undefined;
-    const isBelowOther = owner !== undefined && owner !== app.app;
-    const own = origins.flatMap((origin) => (origin.host === host ? origin.listener : []));
-    const wasOn = ({ name }: ListenerRef) => batch.routes.get(host)?.some(({ listener }) => listener.name === name);
-    const left = (batch.routes.get(wider ?? '') ?? []).filter(
-      ({ listener }) => isBelowOther && (isNew || wasOn(listener)) && !own.some(({ name }) => name === listener.name),
-    );
-    return [
-      ...left.map(
-        ({ listener }) =>
-          `${originName(host, listener)} stays with app ${owner}, because this app does not use that port`,
-      ),
-      ...own.flatMap((listener) => (wasOn(listener) ? [] : gainedHosts(review, host, listener))),
-      ...(ahead.has(host) ? [`${ahead.get(host)} comes first, and takes requests of ${host}`] : []),
-    ].map((message) => ({ path: `hosts[${at}]`, message }));
-  });
-}
-
-/** Describes the hosts of other apps whose requests a wildcard gets, because they have no routes on its listener. */
-function gainedHosts({ after, uses, ownerOf }: Review, wildcard: string, listener: ListenerRef): string[] {
-  if (!wildcard.startsWith('*')) return [];
-  const [app, present] = [ownerOf(keyOf('host', wildcard)), uses.hostsOn(listener.name)];
-  const all = new Set(Array.from(after.listeners.keys()).flatMap((name) => [...uses.hostsOn(name)]));
-  return [...all].flatMap((host) => {
-    const owner = ownerOf(keyOf('host', host)) ?? app;
-    const isGained = owner !== app && [host, ...widerHosts(host)].find((site) => present.has(site)) === wildcard;
-    return isGained
-      ? `${originName(host, listener)} goes to this app, because app ${owner} does not use that port`
-      : [];
+/** A wildcard gets the host of another app on each port that this other app does not use. Both apps are told when that begins. */
+function wildcardWarnings({ batch, after, uses, ownerOf }: Review, { app }: Target): ErrorDetail[] {
+  const siteOn = (view: Uses, { name }: ListenerRef, host: string): string =>
+    [host, ...widerHosts(host)].find((site) => view.hostsOn(name).has(site)) ?? '';
+  const listeners = Array.from(after.listeners.entries(), ([, row]) => row).filter(servesHttp);
+  const messagesFor = (own: string, host: string, listener: ListenerRef): string[] => {
+    const [key, site] = [keyOf('host', host), siteOn(uses, listener, host)];
+    const [owner, taker] = [ownerOf(key), ownerOf(keyOf('host', site))];
+    const isKnown = batch.state.appClaims.has(key) && siteOn(batch.uses, listener, host) === site;
+    if (owner === undefined || taker === undefined || owner === taker || isKnown) return [];
+    const origin = originName(host, listener);
+    if (host === own) return [`${origin} stays with app ${taker}, because this app does not use that port`];
+    return site === own ? [`${origin} goes to this app, because app ${owner} does not use that port`] : [];
+  };
+  return app.hosts.flatMap((own, at) => {
+    // Reading the hosts of all listeners is slow among thousands of apps, and matters only beside a wildcard.
+    if (![own, ...widerHosts(own)].some((site) => site.startsWith('*') && ownerOf(keyOf('host', site)))) return [];
+    const isCovered = (host: string): boolean => host.endsWith(own.slice(1));
+    const hosts = own.startsWith('*')
+      ? listeners.flatMap(({ name }) => [...uses.hostsOn(name)].filter(isCovered))
+      : [own];
+    const messages = hosts.flatMap((host) => listeners.flatMap((listener) => messagesFor(own, host, listener)));
+    return messages.map((message) => ({ path: `hosts[${at}]`, message }));
   });
 }
 

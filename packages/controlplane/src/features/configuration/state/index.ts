@@ -50,6 +50,7 @@ export {
   ANY_CERTIFICATE,
   ANY_POOL,
   certificateNames,
+  challengeWarnings,
   documentWith,
   EMPTY_DOCUMENT,
   withoutReferences,

@@ -16,6 +16,7 @@ import {
   type StoredListener,
 } from '@flotilla/shared';
 import {
+  type AcmeConfig,
   acmeWarnings,
   answerableChallenges,
   BACKENDS_MAX_COUNT,
@@ -33,6 +34,7 @@ import {
   validatePool,
   validateRelations,
 } from '@flotilla/shared/schema';
+import { clusterLevel } from '../../../state/feature-level.ts';
 import { KINDS } from './kinds.ts';
 import { readItem, readList, readSettings, steeringOf, steeringPart } from './reads.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
@@ -83,10 +85,19 @@ export function validateInIsolation(
   if (!validated.ok) return { errors: relative(validated.errors), warnings: [] };
   const { acme } = item as Partial<CertificateConfig>;
   if (acme === undefined) return { errors: [], warnings: relative(validated.warnings.filter(isNotAboutAcme)) };
+  return { errors: [], warnings: challengeWarnings(state, acme, { path: 'acme', level }) };
+}
+
+/** Warns if the cluster cannot answer the challenges of an order. The DNS hook of a node answers for all names. */
+export function challengeWarnings(
+  state: ReadonlyState,
+  acme: AcmeConfig,
+  { path, level = clusterLevel(state), hasHook = false }: { path: string; level?: number; hasHook?: boolean },
+): ErrorDetail[] {
   const listeners = Array.from(state.listeners.entries(), ([, row]) => row);
   const { dns } = steeringOf(state);
   const answerable = answerableChallenges(listeners, dns, readSettings(state));
-  return { errors: [], warnings: acmeWarnings(acme, 'acme', answerable, { dns, level }) };
+  return acmeWarnings(acme, path, hasHook ? { ...answerable, 'dns-01': 'all' } : answerable, { dns, level });
 }
 
 /** Whether challenges can be answered depends on listeners, which a small document lacks. */
