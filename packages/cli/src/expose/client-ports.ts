@@ -1,18 +1,11 @@
-/** Maps the ports of listeners to those that clients use, which differ in a container and with a port offset. */
+/** Keeps a site on ports that clients reach, if the node runs in a container. */
 import { EXIT, type NodeStatus } from '@flotilla/shared';
-import { DEFAULT_PORTS, type Document } from '@flotilla/shared/apps';
+import { clientPort, DEFAULT_PORTS, type Document } from '@flotilla/shared/apps';
 import { CliError } from '../cli-error.ts';
-import type { Site } from './place-site.ts';
 import { mainRouteOf } from './running-site.ts';
 import type { SiteEdit } from './site.ts';
 
 export type NodePorts = Pick<NodeStatus['node'], 'id' | 'portOffset' | 'publishedPorts'>;
-
-/** Returns the port on which clients reach a listener's port on this node, or null if it is not published. */
-export function clientPort({ portOffset = 0, publishedPorts = [] }: NodePorts, port: number): number | null {
-  if (publishedPorts.length === 0) return port + portOffset;
-  return publishedPorts.find(({ target }) => target === port + portOffset)?.published ?? null;
-}
 
 /** If Docker does not publish port 80, gives an app without `httpPort` its current HTTP port, or that of a published listener. */
 export function defaultHttpPort(node: NodePorts, { listeners }: Document, host: string): number {
@@ -20,12 +13,6 @@ export function defaultHttpPort(node: NodePorts, { listeners }: Document, host: 
   const reachable = listeners.filter(({ protocol, port }) => protocol === 'http' && clientPort(node, port) !== null);
   const candidates = [...reachable, ...listeners.filter(({ port }) => port === DEFAULT_PORTS.http)];
   return (candidates.find((listener) => mainRouteOf(listener, host)) ?? reachable[0])?.port ?? DEFAULT_PORTS.http;
-}
-
-/** Clients of a published HTTP port must be redirected to a port of the host, not to one of the container. */
-export function redirectPort(node: NodePorts, { httpPort, httpsPort }: Site): number {
-  if (!node.publishedPorts?.length || clientPort(node, httpPort) === null) return httpsPort;
-  return clientPort(node, httpsPort) ?? httpsPort;
 }
 
 /**

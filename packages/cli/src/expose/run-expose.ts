@@ -1,6 +1,7 @@
 /** Applies the edit of `flotilla expose`, and reports on the backends, the address and the certificate. */
 import { isLoopback } from '@flotilla/node';
 import { type DryRunResponse, EXIT, FlotillaError, type Guard, LEVEL_OF, oneLine } from '@flotilla/shared';
+import { clientPort, publishedHttpsPort } from '@flotilla/shared/apps';
 import { certificatesOf } from '@flotilla/shared/runtime';
 import { CliError } from '../cli-error.ts';
 import { type ApiClient, ApiError, LOCAL_READ } from '../client/index.ts';
@@ -16,15 +17,7 @@ import { Deadline, poll } from '../wait.ts';
 import { checkApps } from './app-hosts.ts';
 import { backendLine, readBackends } from './backend-health.ts';
 import { failIfBroken } from './broken-site.ts';
-import {
-  clientPort,
-  defaultHttpPort,
-  type NodePorts,
-  publishingAdvice,
-  redirectPort,
-  refuseUnpublished,
-  siteUrl,
-} from './client-ports.ts';
+import { defaultHttpPort, type NodePorts, publishingAdvice, refuseUnpublished, siteUrl } from './client-ports.ts';
 import { editConfig } from './edit-config.ts';
 import { readIssued, waitForCertificate } from './order-progress.ts';
 import type { Site } from './place-site.ts';
@@ -75,7 +68,7 @@ export async function runExpose(context: ApiContext, host: string, options: Expo
       if (!options.typed.includes('--http-port')) site = { ...site, httpPort: defaultHttpPort(node, current, host) };
       site = {
         ...site,
-        redirectPort: redirectPort(node, site),
+        redirectPort: publishedHttpsPort(node, site) ?? site.httpsPort,
         owners: await checkApps(client, host),
         discovered: current.pools.some(({ discover }) => discover)
           ? (await client.get('GET /v1/discoveries')).items

@@ -3,6 +3,7 @@
  * about apps. `choosePlacement` reads the cluster, `expandApp` builds the resources, and `replaceResources` puts them in.
  */
 export * from './certificates.ts';
+export * from './client-ports.ts';
 export * from './cluster-part.ts';
 export * from './describe.ts';
 export * from './document.ts';

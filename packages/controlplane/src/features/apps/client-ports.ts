@@ -1,24 +1,11 @@
-/** Maps the ports of listeners to those that clients use, which differ in a container and with a port offset. */
+/** Tells under which URL clients reach an app on this node, and which of its ports they cannot reach. */
 import type { ErrorDetail } from '@flotilla/shared';
-import { type App, DEFAULT_PORTS, type ListenerRef } from '@flotilla/shared/apps';
+import { clientPort, type ListenerRef } from '@flotilla/shared/apps';
 import type { ControlSettings } from '../../ports.ts';
 import { type Origin, originName } from './site.ts';
 
 export type NodePorts = Pick<ControlSettings, 'nodeId' | 'portOffset' | 'publishedPorts'> &
   Partial<Pick<ControlSettings, 'acmeDnsHook'>>;
-
-/** Returns null if the port is not published. */
-export function clientPort({ portOffset, publishedPorts = [] }: NodePorts, port: number): number | null {
-  if (publishedPorts.length === 0) return port + portOffset;
-  return publishedPorts.find(({ target }) => target === port + portOffset)?.published ?? null;
-}
-
-/** Clients of a published HTTP port must be redirected to a port of the host. Returns undefined outside a container. */
-export function publishedHttpsPort(node: NodePorts, app: App): number | undefined {
-  const { httpPort = DEFAULT_PORTS.http, httpsPort = DEFAULT_PORTS.https } = app;
-  if (!node.publishedPorts?.length || httpPort === null || clientPort(node, httpPort) === null) return undefined;
-  return clientPort(node, httpsPort) ?? undefined;
-}
 
 /** Returns the ports of listeners that are published, or none outside a container. */
 export function reachablePorts({ portOffset, publishedPorts = [] }: NodePorts): number[] {

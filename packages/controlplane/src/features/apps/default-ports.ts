@@ -1,9 +1,9 @@
 /** Keeps an app that names no ports reachable if the node runs in a container. `expose` has the same rules. */
 import { FlotillaError } from '@flotilla/shared';
-import { type App, DEFAULT_PORTS, type ListenerRef, type Placement } from '@flotilla/shared/apps';
+import { type App, clientPort, DEFAULT_PORTS, type ListenerRef, type Placement } from '@flotilla/shared/apps';
 import { ownerOf } from '../configuration/state/index.ts';
 import type { Batch } from './batch.ts';
-import { clientPort, reachablePorts, unpublishedWarnings } from './client-ports.ts';
+import { reachablePorts, unpublishedWarnings } from './client-ports.ts';
 import { within } from './file-paths.ts';
 import { keyOf, namesIn } from './state/rows.ts';
 import type { AppRow } from './state/tables.ts';

@@ -5,29 +5,18 @@ import { validateConfig } from '@flotilla/shared/schema';
 import { mayConfigure } from '../../api/exchange.ts';
 import { slicer } from '../../node/slicer.ts';
 import { type Sealing, sealDraft } from '../../secrets/seal-draft.ts';
-import {
-  canonicalConfig,
-  findContentErrors,
-  keepCurrentValues,
-  refuseDoubts,
-  secretReader,
-} from '../configuration/index.ts';
+import { canonicalConfig, findContentErrors, keepCurrentValues, refuseDoubts } from '../configuration/index.ts';
 import { isUnchangedFor, outdatedCopies } from './cluster-file.ts';
 import { joinPath, within } from './file-paths.ts';
 import { maintenanceFilter, type MaintenancePage } from './maintenance.ts';
 import { invalidApps, parseApp } from './parse.ts';
 import { proposeApps, proposeDeletion, proposeMaintenance, proposeRollback } from './proposal.ts';
 import { checkFiles } from './scope.ts';
-import { type AppParameters, type AppResult, type Exchange, submitApps } from './submit.ts';
-import type { Options, Wish } from './target.ts';
+import { type AppResult, type Exchange, submitApps } from './submit.ts';
+import type { Wish } from './target.ts';
 import { inConfigPaths, proposeWithConfig } from './with-config.ts';
 
 const nameOf = ({ request }: Exchange): string => (request.params as { name: string }).name;
-
-function optionsOf({ context, request, node }: Exchange): Options {
-  const { edits, exact = false } = request.query as AppParameters;
-  return { ...(edits && { edits }), exact, node, nowMs: Date.now(), readSecret: secretReader(context.sealing.keyring) };
-}
 
 function sealed<T>(sealing: Sealing, document: T): T {
   return (sealDraft(sealing, { type: 'config.replace', document }) as { document: T }).document;
@@ -69,7 +58,7 @@ export async function putApp(exchange: Exchange): Promise<AppResult> {
   const wishes = await parseWishes(exchange, [['', isObject(body) ? { app: name, ...body } : body]]);
   return submitApps(exchange, {
     usesDefaultGuard: true,
-    propose: (state) => proposeApps(state, wishes, optionsOf(exchange)),
+    propose: (state, options) => proposeApps(state, wishes, options),
   });
 }
 
@@ -87,11 +76,11 @@ export async function postApps(exchange: Exchange): Promise<AppResult> {
   return submitApps(exchange, {
     usesDefaultGuard: true,
     isUnchanged: (state, revision) => given !== undefined && isUnchangedFor(state, given, revision),
-    propose(state) {
-      if (given === undefined) return proposeApps(state, wishes, optionsOf(exchange));
+    propose(state, options) {
+      if (given === undefined) return proposeApps(state, wishes, options);
       const current = keepCurrentValues(state, given, { keep, base, keyring: context.sealing.keyring });
       const document = inConfigPaths(() => sealed(context.sealing, current.document));
-      const proposal = proposeWithConfig(state, wishes, document, optionsOf(exchange));
+      const proposal = proposeWithConfig(state, wishes, document, options);
       refuseDoubts(request, 'outdated', outdatedCopies(state, given));
       return { ...proposal, kept: [...current.kept, ...proposal.kept] };
     },
@@ -101,26 +90,26 @@ export async function postApps(exchange: Exchange): Promise<AppResult> {
 export const deleteApp = (exchange: Exchange): Promise<AppResult> =>
   submitApps(exchange, {
     usesDefaultGuard: true,
-    propose: (state) => proposeDeletion(state, nameOf(exchange), exchange.node),
+    propose: (state, options) => proposeDeletion(state, nameOf(exchange), options),
   });
 
 export function rollBackApp(exchange: Exchange): Promise<AppResult> {
   const { revision } = (exchange.request.body ?? {}) as { revision?: number };
   return submitApps(exchange, {
     usesDefaultGuard: false,
-    propose: (state) => proposeRollback(state, nameOf(exchange), revision, optionsOf(exchange)),
+    propose: (state, options) => proposeRollback(state, nameOf(exchange), revision, options),
   });
 }
 
 export function setMaintenance(exchange: Exchange): Promise<AppResult> {
-  const { request, node } = exchange;
+  const { request } = exchange;
   const filter = request.method === 'DELETE' ? null : checkedFilter((request.body ?? {}) as MaintenancePage);
   // A page can run scripts under the name of the site, which is more than an operator may do otherwise.
   if (filter?.type === 'maintenance' && filter.body !== null && !mayConfigure(request))
     throw new FlotillaError('FORBIDDEN', 'a maintenance page with a body of its own needs the role admin');
   return submitApps(exchange, {
     usesDefaultGuard: false,
-    propose: (state) => proposeMaintenance(state, nameOf(exchange), filter, node),
+    propose: (state, options) => proposeMaintenance(state, nameOf(exchange), filter, options),
   });
 }
 

@@ -34,6 +34,7 @@ export function findLeftovers(
   live: LiveRoutes,
   targets: readonly Target[],
   delta: Delta,
+  isOfTeam = false,
 ): Leftovers {
   const owned = new Set(targets.flatMap(({ owns }) => [...(owns ?? [])]));
   const candidates = new Map(
@@ -120,13 +121,14 @@ export function findLeftovers(
       ...emptied.map((row) => keyOf('listener', row.name)),
     ]);
   }
-  // The CA validates orders through an HTTP listener, even one without routes.
+  // The CA validates orders through an HTTP listener, even one without routes, and a team could not open it again.
   const hasOrders = () =>
     Iterator.from(after.certificates.entries()).some(
       ([name, { acme }]) => acme && !gone.has(keyOf('certificate', name)),
     );
   for (const { name, protocol } of idle)
-    if (protocol === 'http' && /^http(-\d+)?$/.test(name) && !hasOrders()) gone.add(keyOf('listener', name));
+    if (protocol === 'http' && /^http(-\d+)?$/.test(name) && !isOfTeam && !hasOrders())
+      gone.add(keyOf('listener', name));
   const { unlisted, certificates = [] } = Object.groupBy(namesIn(gone, 'certificate'), (name) =>
     isUpload(state, candidates.get(keyOf('certificate', name))?.previous, name) ? 'unlisted' : 'certificates',
   );

@@ -1,11 +1,10 @@
 /** Decides what one app is to be after it is applied, deleted, or put into maintenance. */
 import { isDeepStrictEqual } from 'node:util';
 import { type ErrorDetail, isSame, type StoredListener } from '@flotilla/shared';
-import { type App, DEFAULT_PORTS, expandApp, namesOf, type Placement } from '@flotilla/shared/apps';
+import { type App, DEFAULT_PORTS, expandApp, namesOf, type Placement, publishedHttpsPort } from '@flotilla/shared/apps';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import type { StoredRoute } from '../configuration/state/index.ts';
 import { type Batch, refuseConflicts } from './batch.ts';
-import { publishedHttpsPort } from './client-ports.ts';
 import { currentListeners, refuseUnpublished, withHttpPort } from './default-ports.ts';
 import { mergeSites, undoneEdits } from './edits.ts';
 import { changedCertificate, type Keeping, withStates } from './keep-current.ts';

@@ -6,7 +6,7 @@ import { findPoolReturns, findShiftBack } from '../deployments/index.ts';
 import { isDefaultPool } from '../providers/state/index.ts';
 import { Batch, refuseConflicts } from './batch.ts';
 import { buildDelta } from './build-delta.ts';
-import { type NodePorts, urlOf } from './client-ports.ts';
+import { urlOf } from './client-ports.ts';
 import { joinPath, within } from './file-paths.ts';
 import { findLeftovers, previewDelta } from './leftovers.ts';
 import type { MaintenanceFilter } from './maintenance.ts';
@@ -56,7 +56,7 @@ export function proposeApps(state: ReadonlyState, wishes: readonly Wish[], optio
   refuseConflicts(wishes.flatMap(({ app, prefix }) => hostConflicts(batch, app).map(within(prefix))));
   const targets = wishes.map((wish) => planApp(batch, wish));
   const ownerOf = checkNames(batch, wishes, targets);
-  const proposal = proposalOf(state, batch.routes, targets, options.node);
+  const proposal = proposalOf(state, batch.routes, targets, options);
   const { after, uses } = previewDelta(state, proposal.delta);
   const found = reviewTargets({ batch, ownerOf, after, uses }, targets);
   const mistakes = mistakesOf(targets, { after, choice: uses.choice }, options.readSecret).map(rewordMessage);
@@ -71,7 +71,7 @@ export function proposeRollback(
 ): Proposal {
   const row = liveApp(state, name);
   const routes = routesOfApps(state, row ? [row] : []);
-  const shiftBack = row && revision === undefined ? proposeShiftBack(state, row, routes, options.node) : null;
+  const shiftBack = row && revision === undefined ? proposeShiftBack(state, row, routes, options) : null;
   const proposal = shiftBack ?? proposeVersion(state, name, revision, options);
   const planned = proposal.targets.flatMap(({ origins }) => origins).flatMap((origin) => origin.routes);
   const { warnings, isSwitch } = findPoolReturns(state, allRoutes(routes), planned);
@@ -90,35 +90,35 @@ function proposeVersion(state: ReadonlyState, name: string, revision: number | u
   return { ...proposal, restores, summary: `app ${name} back to revision ${restores}` };
 }
 
-function proposeShiftBack(state: ReadonlyState, row: AppRow, routes: LiveRoutes, node: NodePorts): Proposal | null {
+function proposeShiftBack(state: ReadonlyState, row: AppRow, routes: LiveRoutes, options: Options): Proposal | null {
   const [{ name }, { revision }] = [row, currentVersion(row)];
   const back = findShiftBack(state, { name, revision, routes: allRoutes(routes) });
   if (back === null) return null;
-  const proposal = proposalOf(state, routes, [planRoutes(routes, row, back.revert)], node);
+  const proposal = proposalOf(state, routes, [planRoutes(routes, row, back.revert)], options);
   const summary = `app ${name} back to pool ${back.pool}`;
   return { ...proposal, restores: revision, returnsTo: back.pool, revertedShift: back.id, summary };
 }
 
-export function proposeDeletion(state: ReadonlyState, name: string, node: NodePorts): Proposal {
+export function proposeDeletion(state: ReadonlyState, name: string, options: Options): Proposal {
   const row = existingApp(state, name);
-  return proposalOf(state, routesOfApps(state, [row]), [planDeletion(row)], node);
+  return proposalOf(state, routesOfApps(state, [row]), [planDeletion(row)], options);
 }
 
 export function proposeMaintenance(
   state: ReadonlyState,
   name: string,
   filter: MaintenanceFilter | null,
-  node: NodePorts,
+  options: Options,
 ): Proposal {
   const row = existingApp(state, name);
   const routes = routesOfApps(state, [row]);
-  const proposal = proposalOf(state, routes, [planMaintenance(state, routes, row, filter)], node);
+  const proposal = proposalOf(state, routes, [planMaintenance(state, routes, row, filter)], options);
   return { ...proposal, summary: `maintenance of app ${name} ${filter === null ? 'ended' : 'started'}` };
 }
 
-function proposalOf(state: ReadonlyState, routes: LiveRoutes, targets: readonly Target[], node: NodePorts): Proposal {
+function proposalOf(state: ReadonlyState, routes: LiveRoutes, targets: readonly Target[], options: Options): Proposal {
   const written = buildDelta(state, routes, targets);
-  const { removals, interim, warnings } = findLeftovers(state, routes, targets, written.delta);
+  const { removals, interim, warnings } = findLeftovers(state, routes, targets, written.delta, options.isOfTeam);
   const records: AppRecord[] = [];
   const apps = targets.map((target): AppOutcome => {
     const { app, previous, version, edits, conflicts, takesOver, deferredRedirects } = target;
@@ -129,7 +129,7 @@ function proposalOf(state: ReadonlyState, routes: LiveRoutes, targets: readonly 
     const change = owns === null ? 'deleted' : previous === undefined ? 'created' : isChanged ? 'changed' : 'unchanged';
     const hosts = app.hosts.map((host) => {
       const origins = target.origins.filter((item) => item.host === host);
-      return { host, url: urlOf(node, origins), certificates: origins.flatMap((item) => item.certificates) };
+      return { host, url: urlOf(options.node, origins), certificates: origins.flatMap((item) => item.certificates) };
     });
     const interimCertificates = namesIn(interim.get(target) ?? [], 'certificate');
     const outcome = { name: app.app, change, hosts, edits, conflicts, takesOver, deferredRedirects } as const;

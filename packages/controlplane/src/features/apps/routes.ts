@@ -1,4 +1,5 @@
 /** The API routes of apps. Their handlers are loaded on demand, because many clusters have no apps. */
+import type { Endpoint } from '@flotilla/shared';
 import { AppSchema } from '@flotilla/shared/apps';
 import {
   CLIENT_NETWORKS_MAX_COUNT,
@@ -9,10 +10,11 @@ import {
   RESPONSE_BODY_MAX_CHARS,
   TEXT_MAX_CHARS,
 } from '@flotilla/shared/schema';
-import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
+import type { FastifyInstance, FastifyRequest } from 'fastify';
 import Type from 'typebox';
 import { ConfigQuery, fresh, idParameter, list, ReadQuery, validatedLater } from '../../api/exchange.ts';
-import { addRoute } from '../../api/route.ts';
+import { addRoute, type RouteResult } from '../../api/route.ts';
+import type { ClusterHost } from '../../host/cluster-host.ts';
 import { type ConfigContext, KEEP_PARAMETERS, withGuardParameters } from '../configuration/index.ts';
 import type { NodePorts } from './client-ports.ts';
 import type * as Handlers from './handlers.ts';
@@ -22,8 +24,6 @@ import type { Visitor } from './visits.ts';
 const REQUEST_APPS_MAX_COUNT = 10_000;
 
 const flag = (description: string) => Type.Optional(Type.Boolean({ description }));
-const params = closed({ name: idParameter });
-const tags = ['apps'];
 
 const ChangeQuery = closed({
   ...ConfigQuery.properties,
@@ -87,120 +87,64 @@ async function defaultBody(request: FastifyRequest): Promise<void> {
   request.body ??= {};
 }
 
+type Parts = Partial<Record<'querystring' | 'body', object>>;
+
+const optionsOf = (endpoint: Endpoint, role: 'viewer' | 'admin', summary: string, parts: Parts) => ({
+  config: { role },
+  schema: {
+    tags: ['apps'],
+    summary,
+    ...(endpoint.includes(':name') && { params: closed({ name: idParameter }) }),
+    ...parts,
+  },
+});
+
 export function appRoutes(app: FastifyInstance, context: ConfigContext, node: NodePorts & Visitor): void {
   readRoutes(app, context, node);
   writeRoutes(app, context, node);
 }
 
 function readRoutes(app: FastifyInstance, context: ConfigContext, node: NodePorts & Visitor): void {
-  addRoute(
-    app,
-    'GET /v1/apps',
-    { config: { role: 'viewer' }, schema: { tags, summary: 'List the apps', querystring: ReadQuery } },
-    async (request, reply) => {
-      const host = await fresh(context, request, reply);
-      const items =
-        host.state.appClaims.size === 0 ? [] : await (await import('./views.ts')).listApps(host.state, node);
-      return list(host, request, items);
-    },
+  type Reader<E extends Endpoint> = (host: ClusterHost, request: FastifyRequest) => Promise<RouteResult<E>>;
+  const add = <E extends Endpoint>(endpoint: E, summary: string, read: Reader<E>): void =>
+    addRoute(
+      app,
+      endpoint,
+      optionsOf(endpoint, 'viewer', summary, { querystring: ReadQuery }),
+      async (request, reply) => read(await fresh(context, request, reply), request),
+    );
+  const nameOf = ({ params }: FastifyRequest): string => (params as { name: string }).name;
+  add('GET /v1/apps', 'List the apps', async (host, request) => {
+    const items = host.state.appClaims.size === 0 ? [] : await (await import('./views.ts')).listApps(host.state, node);
+    return list(host, request, items);
+  });
+  add('GET /v1/apps/:name', 'Get an app, its edits and its versions', async (host, request) =>
+    (await import('./views.ts')).describeApp(host.state, nameOf(request), node),
   );
-  addRoute(
-    app,
-    'GET /v1/apps/:name',
-    {
-      config: { role: 'viewer' },
-      schema: { tags, summary: 'Get an app, its edits and its versions', params, querystring: ReadQuery },
-    },
-    async (request, reply) => {
-      const { describeApp } = await import('./views.ts');
-      return describeApp((await fresh(context, request, reply)).state, (request.params as { name: string }).name, node);
-    },
-  );
-  addRoute(
-    app,
-    'GET /v1/apps/:name/visits',
-    {
-      config: { role: 'viewer' },
-      schema: { tags, summary: 'Connect to each host of an app as a client does', params, querystring: ReadQuery },
-    },
-    async (request, reply) => {
-      const { visitHosts } = await import('./visits.ts');
-      const host = await fresh(context, request, reply);
-      return list(host, request, await visitHosts(host.state, (request.params as { name: string }).name, node));
-    },
+  add('GET /v1/apps/:name/visits', 'Connect to each host of an app as a client does', async (host, request) =>
+    list(host, request, await (await import('./visits.ts')).visitHosts(host.state, nameOf(request), node)),
   );
 }
 
 function writeRoutes(app: FastifyInstance, context: ConfigContext, node: NodePorts): void {
-  const handler = (name: keyof typeof Handlers) => async (request: FastifyRequest, reply: FastifyReply) =>
-    (await import('./handlers.ts'))[name]({ context, request, reply, node });
-  const [admin, operator] = [{ role: 'admin' }, { role: 'operator' }] as const;
-  const body = validatedLater({ ...AppSchema, required: ['hosts'] });
-  addRoute(
-    app,
-    'PUT /v1/apps/:name',
-    {
-      config: admin,
-      schema: { tags, summary: 'Create an app, or make it equal to the body', params, querystring: ApplyQuery, body },
-    },
-    handler('putApp'),
-  );
-  const querystring = closed({ ...ApplyQuery.properties, ...KEEP_PARAMETERS });
-  addRoute(
-    app,
-    'POST /v1/apps',
-    {
-      config: admin,
-      schema: { tags, summary: 'Apply several apps in one revision', querystring, body: AppsBody },
-      bodyLimit: DOCUMENT_MAX_BYTES,
-    },
-    handler('postApps'),
-  );
-  addRoute(
-    app,
-    'DELETE /v1/apps/:name',
-    {
-      config: admin,
-      schema: {
-        tags,
-        summary: 'Delete an app and what only it uses',
-        params,
-        querystring: withGuardParameters(ChangeQuery),
-      },
-    },
-    handler('deleteApp'),
-  );
-  addRoute(
-    app,
-    'POST /v1/apps/:name/rollback',
-    {
-      config: admin,
-      schema: {
-        tags,
-        summary: 'Restore an earlier version of an app',
-        params,
-        querystring: ApplyQuery,
-        body: RollbackBody,
-      },
-      preValidation: defaultBody,
-    },
-    handler('rollBackApp'),
-  );
-  const maintenance = { tags, params, querystring: withGuardParameters(ChangeQuery) };
-  addRoute(
-    app,
-    'PUT /v1/apps/:name/maintenance',
-    {
-      config: operator,
-      schema: { ...maintenance, summary: 'Respond to the requests of an app with 503', body: MaintenanceBody },
-      preValidation: defaultBody,
-    },
-    handler('setMaintenance'),
-  );
-  addRoute(
-    app,
-    'DELETE /v1/apps/:name/maintenance',
-    { config: operator, schema: { ...maintenance, summary: 'End the maintenance of an app' } },
-    handler('setMaintenance'),
-  );
+  const add = (endpoint: Endpoint, name: keyof typeof Handlers, summary: string, parts: Parts, options = {}): void => {
+    addRoute(app, endpoint, { ...optionsOf(endpoint, 'admin', summary, parts), ...options }, async (request, reply) =>
+      (await import('./handlers.ts'))[name]({ context, request, reply, node }),
+    );
+  };
+  const [change, optionalBody] = [{ querystring: withGuardParameters(ChangeQuery) }, { preValidation: defaultBody }];
+  const one = { querystring: ApplyQuery, body: validatedLater({ ...AppSchema, required: ['hosts'] }) };
+  const several = { querystring: closed({ ...ApplyQuery.properties, ...KEEP_PARAMETERS }), body: AppsBody };
+  const rollback = { querystring: ApplyQuery, body: RollbackBody };
+  const operator = { config: { role: 'operator' } };
+  const page = { ...change, body: MaintenanceBody };
+  add('PUT /v1/apps/:name', 'putApp', 'Create an app, or make it equal to the body', one);
+  add('POST /v1/apps', 'postApps', 'Apply several apps in one revision', several, { bodyLimit: DOCUMENT_MAX_BYTES });
+  add('DELETE /v1/apps/:name', 'deleteApp', 'Delete an app and what only it uses', change);
+  add('POST /v1/apps/:name/rollback', 'rollBackApp', 'Restore an earlier version of an app', rollback, optionalBody);
+  add('PUT /v1/apps/:name/maintenance', 'setMaintenance', 'Respond to the requests of an app with 503', page, {
+    ...operator,
+    ...optionalBody,
+  });
+  add('DELETE /v1/apps/:name/maintenance', 'setMaintenance', 'End the maintenance of an app', change, operator);
 }

@@ -71,17 +71,6 @@ export function checkProposal(
   ]);
 }
 
-/** An unused listener is usually closed, but a team could not open it again. One for HTTPS cannot stay without certificates. */
-export function keepingListeners<P extends Proposal>(state: ReadonlyState, proposal: P): P {
-  const { delta } = proposal;
-  const mayClose = (name: string): boolean =>
-    state.appClaims.has(`listener/${name}`) || state.listeners.get(name)?.protocol !== 'http';
-  return {
-    ...proposal,
-    delta: { ...delta, removed: { ...delta.removed, listeners: delta.removed.listeners.filter(mayClose) } },
-  };
-}
-
 function foreignItems(own: Holdings, { owns, leftovers, origins, previous }: Target): string[] {
   const { state } = own;
   const before = readRoutes(state, new Set(namesIn(previous?.owns ?? [], 'host')));

@@ -19,12 +19,13 @@ import type { ClusterHost, Draft } from '../../host/cluster-host.ts';
 import { hasOutcome, type ReadonlyState } from '../../state-machine/index.ts';
 import {
   type ConfigContext,
+  type Examined,
   examineDelta,
   examineDocument,
-  type Examined,
   guardOf,
   type GuardParameters,
   needLevel,
+  secretReader,
 } from '../configuration/index.ts';
 import { type DeltaRows, EMPTY_DELTA, planDeltaRows } from '../configuration/state/index.ts';
 import type { NodePorts } from './client-ports.ts';
@@ -32,8 +33,9 @@ import { affectedBy, effectsOfProposal, refuseAffected } from './gate.ts';
 import { itemsOfDocument, itemsOfState, locator } from './locate.ts';
 import { distinct } from './parse.ts';
 import { type Proposal, refuseUndecided } from './proposal.ts';
-import { checkProposal, keepingListeners } from './scope.ts';
+import { checkProposal } from './scope.ts';
 import { basisOf } from './state/basis.ts';
+import type { Options } from './target.ts';
 import { versionOfApps } from './versions.ts';
 
 export interface AppParameters extends WriteParameters, GuardParameters {
@@ -52,7 +54,7 @@ export interface Exchange {
 }
 
 export interface Operation {
-  readonly propose: (state: ReadonlyState) => Proposal;
+  readonly propose: (state: ReadonlyState, options: Options) => Proposal;
   /** False if the operator has already judged the change, so that the default guard must not undo it. */
   readonly usesDefaultGuard: boolean;
   /** Whether only apps have changed since the revision in `If-Match`. It is asked if `ifVersion` covers the given ones. */
@@ -101,7 +103,7 @@ export async function submitApps(exchange: Exchange, operation: Operation): Prom
     if (ifMatch !== revision && !(query.ifVersion !== undefined && key === undefined && isUnchanged?.(state, ifMatch)))
       throw revisionMismatch(revision);
     const scope = request.caller?.scope;
-    const proposal = scope === undefined ? propose(state) : keepingListeners(state, propose(state));
+    const proposal = propose(state, optionsOf(exchange));
     const { records, delta, summary, apps, kept, restores, returnsTo } = proposal;
     const version =
       query.dryRun === true || query.ifVersion !== undefined ? versionOfApps(state, proposal.targets) : '';
@@ -164,6 +166,12 @@ export async function submitApps(exchange: Exchange, operation: Operation): Prom
     }
   }
   throw new FlotillaError('TOO_MANY', 'the app is being changed by other requests; nothing was changed');
+}
+
+function optionsOf({ context, request, node }: Exchange): Options {
+  const { edits, exact = false } = request.query as AppParameters;
+  const [readSecret, isOfTeam] = [secretReader(context.sealing.keyring), request.caller?.scope !== undefined];
+  return { ...(edits && { edits }), exact, node, nowMs: Date.now(), readSecret, isOfTeam };
 }
 
 /** The record only lets open pages fetch their files, so its failure must not make a finished rollback look failed. */

@@ -49,7 +49,7 @@ export function proposeWithConfig(
     ),
   );
   const own = shape(config);
-  refuseConflicts(routesOfApps(own, hosts));
+  refuseConflicts(misplacedRoutes(own, hosts));
   const newHosts = [...hosts.keys()].filter((host) => !state.appClaims.has(keyOf('host', host)));
   const references = wishes.flatMap((wish) => wish.references);
   const kept = inConfigPaths(() => keepApps(state, config, { hosts: newHosts, references }));
@@ -92,7 +92,7 @@ export function proposeWithConfig(
   };
 }
 
-function routesOfApps({ listeners }: Config, apps: ReadonlyMap<string, string>): ErrorDetail[] {
+function misplacedRoutes({ listeners }: Config, apps: ReadonlyMap<string, string>): ErrorDetail[] {
   return listeners.flatMap((listener, at) =>
     (servesHttp(listener) ? listener.routes : []).flatMap((route, index) => {
       const app = apps.get(siteOf(route));

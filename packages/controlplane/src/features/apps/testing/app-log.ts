@@ -58,13 +58,17 @@ export class AppLog extends TestLog {
       if (!parsed.ok) throw invalidApps(parsed.errors);
       return { ...parsed.value, warnings: parsed.warnings, prefix: Array.isArray(files) ? `apps[${at}]` : '' };
     });
-    return proposeApps(this.state, wishes, { ...options, node: this.node, nowMs: Date.now() });
+    return proposeApps(this.state, wishes, this.#options(options));
   }
 
   commandOf(proposal: Proposal, { guard, author = 'ann' }: AppLogOptions = {}): TestCommand {
     const { records, delta, summary } = proposal;
     const basis = basisOf(this.state, proposal);
     return { type: 'app.change', records, delta, summary, basis, request: '', author, ...(guard && { guard }) };
+  }
+
+  #options(options: AppLogOptions = {}): Options {
+    return { ...options, node: this.node, nowMs: Date.now() };
   }
 
   #commit(proposal: Proposal, options: AppLogOptions): Proposal & CommandOk {
@@ -79,18 +83,15 @@ export class AppLog extends TestLog {
   }
 
   delete(name: string, options: AppLogOptions = {}) {
-    return this.#commit(proposeDeletion(this.state, name, this.node), options);
+    return this.#commit(proposeDeletion(this.state, name, this.#options(options)), options);
   }
 
   rollBack(name: string, revision?: number, options: AppLogOptions = {}) {
-    return this.#commit(
-      proposeRollback(this.state, name, revision, { ...options, node: this.node, nowMs: Date.now() }),
-      options,
-    );
+    return this.#commit(proposeRollback(this.state, name, revision, this.#options(options)), options);
   }
 
   setMaintenance(name: string, page: MaintenancePage | null) {
-    return this.#commit(proposeMaintenance(this.state, name, page && maintenanceFilter(page), this.node), {});
+    return this.#commit(proposeMaintenance(this.state, name, page && maintenanceFilter(page), this.#options()), {});
   }
 
   /** Replaces the configuration with `keep=apps`. */
