@@ -122,7 +122,7 @@ function hasShiftedKeys(lists: Lists): boolean {
   });
 }
 
-const isReordered = (base: Items<unknown>, side: Items<unknown>): boolean =>
+export const isReordered = (base: Items<unknown>, side: Items<unknown>): boolean =>
   !isSame(common(base, side), common(side, base));
 
 /**

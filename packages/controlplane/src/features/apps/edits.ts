@@ -1,5 +1,14 @@
 /** Compares and merges sites. An edit is a difference between what an app was expanded to and what it is now. */
-import { type ConfigChange, hidesRoute, isObject, isSame, itemsByKey, merge, type Merged } from '@flotilla/shared';
+import {
+  type ConfigChange,
+  hidesRoute,
+  isObject,
+  isReordered,
+  isSame,
+  itemsByKey,
+  merge,
+  type Merged,
+} from '@flotilla/shared';
 import type { StoredRoute } from '../configuration/state/index.ts';
 import { entryOf, type Site } from './site.ts';
 
@@ -35,20 +44,13 @@ function differences(before: unknown, after: unknown, steps: readonly string[] =
   const found = [...new Set([...old.keys(), ...now.keys()])].flatMap((key) =>
     differences(old.get(key), now.get(key), [...steps, key], text + label(key)),
   );
-  if (!Array.isArray(before) || hasSameOrder(old, now)) return found;
+  if (!Array.isArray(before) || !isReordered(old, now)) return found;
   const order = (items: ReadonlyMap<string, unknown>) =>
     Array.from(items.keys(), (key) => label(key).replace(/^\./, ''));
   return [
     ...found,
     { steps: [...steps, ORDER], change: { path, kind: 'changed', before: order(old), after: order(now) } },
   ];
-}
-
-function hasSameOrder(a: ReadonlyMap<string, unknown>, b: ReadonlyMap<string, unknown>): boolean {
-  return isSame(
-    [...a.keys()].filter((key) => b.has(key)),
-    [...b.keys()].filter((key) => a.has(key)),
-  );
 }
 
 export const editsOf = (applied: Site, live: Site): ConfigChange[] =>

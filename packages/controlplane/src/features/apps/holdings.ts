@@ -5,7 +5,7 @@ import type { ReadonlyState } from '../../state-machine/index.ts';
 import { matchesAny } from '../tokens/index.ts';
 import { type TokenPeriod, tokenPeriods } from '../tokens/state/index.ts';
 import { serverNames } from './certificate-choice.ts';
-import { liveApps, namesIn } from './state/rows.ts';
+import { gainingVersion, liveApps, namesIn } from './state/rows.ts';
 import type { AppRow } from './state/tables.ts';
 import { Uses } from './uses.ts';
 import { appOf } from './versions.ts';
@@ -99,11 +99,8 @@ export class Holdings {
 
   /** The requests from before an app had a host are those of its previous owner. */
   #ownedSinceMs(key: string): number {
-    const { versions = [] } = this.state.apps.get(this.state.appClaims.get(key) ?? '') ?? {};
-    const gained = versions.find(
-      ({ isFirst }, at) => isFirst === true || versions[at + 1]?.owns.includes(key) === false,
-    );
-    return gained?.at ?? 0;
+    const row = this.state.apps.get(this.state.appClaims.get(key) ?? '');
+    return (row && gainingVersion(row, key)?.at) ?? 0;
   }
 
   #includes(apps: readonly string[] | undefined): boolean {

@@ -80,7 +80,7 @@ export function findLeftovers(
   const belongsToApps = (name: string): boolean =>
     candidates.has(keyOf('certificate', name)) || owned.has(keyOf('certificate', name));
   for (const { name, tls } of idle) if (tls?.certificates.every(belongsToApps)) gone.add(keyOf('listener', name));
-  for (const name of existing('pool')) decide(keyOf('pool', name), uses.ofPool(name));
+  for (const name of existing('pool')) decide(keyOf('pool', name), uses.referrers(keyOf('pool', name)));
 
   const origins = Map.groupBy(
     targets.flatMap(({ origins: own }) => own),

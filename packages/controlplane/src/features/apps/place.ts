@@ -88,7 +88,7 @@ export function placeApp(batch: Batch, wish: Wish, previous: AppRow | undefined)
       batch,
       app,
       choosePlacement(app, {
-        ...{ listeners, certificates, ownerOfListener, steering: activeSteering(state), nowMs: batch.options.nowMs },
+        ...{ listeners, certificates, ownerOfListener, steering: activeSteering(state), nowMs: Date.now() },
         settings: readSettings(state),
         ...certificateRules(batch, wish, previous, certificates),
       }),

@@ -68,7 +68,7 @@ export function planApp(batch: Batch, wish: Wish): Target {
   const keeping: Keeping = { state, wish, exact: options.exact === true, wanted, applied, appliedApp, kept: [] };
   const filter = live ? live.maintenance : splitMaintenance(readSite(state, byOrigin(taken), []), wanted).filter;
   const keepsMaintenance = !keeping.exact && (restores !== undefined || !changesMaintenance(appliedApp, app));
-  if (filter !== null && keepsMaintenance) keeping.kept.push('maintenance');
+  if (filter !== null && keepsMaintenance) keeping.kept.push(`apps.${app.app}.maintenance`);
   const served = withMaintenance(site, keepsMaintenance ? filter : null);
   const known = new Map([...(live?.origins ?? []), ...fileOrigins]);
   const origins = targetOrigins(served, known, { placement, wanted });

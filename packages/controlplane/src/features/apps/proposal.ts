@@ -137,10 +137,8 @@ function proposalOf(state: ReadonlyState, routes: LiveRoutes, targets: readonly 
   });
   const named = (wanted: AppOutcome['change']): string[] =>
     apps.flatMap(({ name, change }) => (change === wanted ? name : []));
-  const keptOf = ({ app, kept }: Target) =>
-    kept.map((path) => (path === 'maintenance' ? `apps.${app.app}.maintenance` : path));
   return {
-    ...{ targets, records, apps, delta: { ...written.delta, ...removals }, kept: targets.flatMap(keptOf) },
+    ...{ targets, records, apps, delta: { ...written.delta, ...removals }, kept: targets.flatMap(({ kept }) => kept) },
     summary: changedNames('app', { added: named('created'), changed: named('changed'), removed: named('deleted') }),
     warnings: [
       ...targets.flatMap((target) => ownWarnings(state, target).map(rewordMessage).map(within(target.prefix))),

@@ -1,8 +1,8 @@
 /** Checks how a planned change of apps affects other sites, and how those affect the apps. */
 import { type ErrorDetail, KIND_OF } from '@flotilla/shared';
 import { type ListenerRef, servesHttp, widerHosts, wildcardOf } from '@flotilla/shared/apps';
-import { certificateFacts } from '@flotilla/shared/runtime';
 import type { ReadonlyState } from '../../state-machine/index.ts';
+import { hidesCertificate } from '../configuration/index.ts';
 import { challengeWarnings, rowsOf, servedCertificate } from '../configuration/state/index.ts';
 import { type Batch, refuseConflicts } from './batch.ts';
 import { positionOn, serverNames } from './certificate-choice.ts';
@@ -84,14 +84,10 @@ function certificateFindings(review: Review, target: Target, origin: TargetOrigi
   const chosen = certificates.length === 0 ? null : review.uses.choice.chosen(listener.name, host);
   if (chosen === null) return { conflicts, warnings: [] };
   if (certificates.includes(chosen)) {
-    const factsOf = (name: string) => certificateFacts(review.after.certificates.get(name)?.certPem ?? '');
-    const first = factsOf(chosen);
+    const { after } = review;
     const isHidden = (name: string): boolean =>
       name !== chosen &&
-      factsOf(name)?.dnsNames.every((item) => first?.dnsNames.includes(item)) === true &&
-      first !== null &&
-      first.notAfterMs > Date.now() &&
-      factsOf(name)?.keyAlgorithm === first.keyAlgorithm;
+      serverNames(after.certificates.get(name)).every((item) => hidesCertificate(after, chosen, name, item));
     const message = `no visitor of ${host} gets this certificate while ${chosen} is valid; put it first, or remove that one`;
     return {
       conflicts,

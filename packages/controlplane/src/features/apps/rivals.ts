@@ -2,8 +2,7 @@
 import { siteOf, widerHosts } from '@flotilla/shared/apps';
 import { DigestCache, type ReadonlyState } from '../../state-machine/index.ts';
 import type { Finding } from '../../node/finding.ts';
-import { keyOf, namesIn } from './state/rows.ts';
-import type { AppRow } from './state/tables.ts';
+import { gainingVersion, keyOf, namesIn } from './state/rows.ts';
 
 const WARNINGS_MAX_COUNT = 20;
 /** An exact name below the wildcard of another app may be meant to stay, so it is not reported for ever. */
@@ -55,14 +54,10 @@ function findTaken({ apps, appClaims }: ReadonlyState): Finding[] {
     if (wildcard === undefined) return [];
     const [winner, loser] = [ownerOf(host), ownerOf(wildcard)];
     if (winner === undefined || loser === undefined || winner === loser) return [];
-    const [gained, held] = [firstVersionWith(winner, host), firstVersionWith(loser, wildcard)];
-    const isTaken = gained !== undefined && (gained.isFirst ?? gained !== winner.versions.at(-1));
-    if (!isTaken || gained.revision <= (held?.revision ?? 0)) return [];
+    const gained = gainingVersion(winner, keyOf('host', host));
+    const held = gainingVersion(loser, keyOf('host', wildcard)) ?? loser.versions.at(-1);
+    if (gained === undefined || gained.revision <= (held?.revision ?? 0)) return [];
     const summary = `app ${winner.name} has taken ${host} from ${wildcard} of app ${loser.name}`;
     return [{ code: 'host-taken', subject: host, summary, sinceLogMs: gained.at }];
   });
 }
-
-/** Returns the oldest of the stored versions that has the host. */
-const firstVersionWith = ({ versions }: AppRow, host: string) =>
-  versions.findLast(({ owns }) => owns.includes(keyOf('host', host)));

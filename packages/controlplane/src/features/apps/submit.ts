@@ -171,7 +171,7 @@ export async function submitApps(exchange: Exchange, operation: Operation): Prom
 function optionsOf({ context, request, node }: Exchange): Options {
   const { edits, exact = false } = request.query as AppParameters;
   const [readSecret, isOfTeam] = [secretReader(context.sealing.keyring), request.caller?.scope !== undefined];
-  return { ...(edits && { edits }), exact, node, nowMs: Date.now(), readSecret, isOfTeam };
+  return { ...(edits && { edits }), exact, node, readSecret, isOfTeam };
 }
 
 /** The record only lets open pages fetch their files, so its failure must not make a finished rollback look failed. */

@@ -104,7 +104,7 @@ export function inheritedPool(batch: Batch, { app, references }: Wish, taken: re
         !namesOf(app.pools ?? []).includes(pool) &&
         // A file that refers to the pool by its name wants it to stay as it is.
         !references.some(({ list, name }) => list === 'pools' && name === pool) &&
-        batch.uses.ofPool(pool).every((user) => own.has(user)),
+        batch.uses.referrers(keyOf('pool', pool)).every((user) => own.has(user)),
     );
 }
 

@@ -19,7 +19,6 @@ export interface Options {
   readonly edits?: 'merge' | 'overwrite';
   readonly exact?: boolean;
   readonly node: NodePorts;
-  readonly nowMs: number;
   readonly isOfTeam?: boolean;
   /** Returns the plain text of a secret, or null if it is not available. */
   readonly readSecret?: (secret: SecretConfig) => string | null;

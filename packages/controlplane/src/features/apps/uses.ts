@@ -21,10 +21,6 @@ export class Uses {
     this.choice = choice;
   }
 
-  ofPool(name: string): readonly string[] {
-    return this.referrers(keyOf('pool', name));
-  }
-
   /** Returns the items that name the certificate, and the hosts that get it by their name, now or once all are issued. */
   ofCertificate(name: string, times = [true, false]): string[] {
     const hosts = this.#presenting(name).flatMap((listener) => {

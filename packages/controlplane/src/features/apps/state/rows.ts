@@ -31,6 +31,10 @@ export const appliedVersion = (row: AppRow): VersionRow =>
   row.versions.find(({ undoneRevision, restores }) => (undoneRevision ?? restores) === undefined) ??
   currentVersion(row);
 
+/** Returns the version with which the app last gained a key, unless that is older than the stored ones. */
+export const gainingVersion = ({ versions }: AppRow, key: string): VersionRow | undefined =>
+  versions.find(({ isFirst }, at) => isFirst === true || versions[at + 1]?.owns.includes(key) === false);
+
 /** Returns the row of an app that exists, and has this version as its current one. */
 export function withVersion(
   { index, timeMs, author }: Context,

@@ -68,7 +68,7 @@ export class AppLog extends TestLog {
   }
 
   #options(options: AppLogOptions = {}): Options {
-    return { ...options, node: this.node, nowMs: Date.now() };
+    return { ...options, node: this.node };
   }
 
   #commit(proposal: Proposal, options: AppLogOptions): Proposal & CommandOk {
