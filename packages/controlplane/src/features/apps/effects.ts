@@ -11,6 +11,7 @@ import {
   type ConfigPlan,
   listenerReferences,
   poolReferences,
+  poolsIn,
   type Reference,
   routeReferences,
   servedCertificate,
@@ -213,9 +214,7 @@ class Comparison {
 
   /** Shared pools of the cluster are not compared. */
   *#effectsOnPools(): Generator<Effect> {
-    const { pools, backends } = this.#plan;
-    const written = [...Object.keys(pools), ...Object.keys(backends).map((key) => key.slice(0, key.indexOf('/')))];
-    for (const name of new Set(this.#replaced.size === 0 ? written : this.#before.pools.keys())) {
+    for (const name of this.#replaced.size === 0 ? poolsIn(this.#plan) : this.#before.pools.keys()) {
       const app = this.#unnamedOwnerOf('pool', name);
       const [before, after] = app === undefined ? [] : [readPool(this.#before, name), readPool(this.#after, name)];
       if (app === undefined || before === undefined) continue;

@@ -62,7 +62,8 @@ export function keepApps(state: ReadonlyState, document: unknown, upcoming = NOT
   const ifApps = appsDigest(state);
   const config = shapeOf(document);
   // The write reports the errors of a malformed document.
-  if (config === null) return { document, kept: [], lacking: [], hasSome: false, ifApps, locate: (detail) => detail };
+  if (config === null)
+    return { document, hosts: new Set(), kept: [], lacking: [], hasSome: false, ifApps, locate: (detail) => detail };
   const mentioned = new Set(config.listeners.filter(servesHttp).flatMap(({ routes }) => routes.map(siteOf)));
   const omitted = ({ owns }: AppRow): string[] => namesIn(owns, 'host').filter((host) => !mentioned.has(host));
   const rows = liveApps(state).filter((row) => omitted(row).length > 0);
@@ -118,7 +119,7 @@ export function keepApps(state: ReadonlyState, document: unknown, upcoming = NOT
   const uploaders = missing.flatMap(({ key }) => state.scopedItems.get(key)?.[0] ?? []);
   const lacking = names.length > 0 ? names : [...new Set(uploaders)];
   return {
-    ...{ document: result, lacking, ifApps, locate: originalPaths(state, given, result, hosts) },
+    ...{ document: result, hosts, lacking, ifApps, locate: originalPaths(state, given, result, hosts) },
     kept: [
       ...names.map((name) => `apps.${name}`),
       ...placed.kept,

@@ -1,21 +1,17 @@
 /** Gives apps the checks for mistakes that a cluster file gets, with the listeners, certificates and secrets that they really use. */
 import type { ErrorDetail } from '@flotilla/shared';
 import { findMistakes, NEWEST_LEVEL } from '@flotilla/shared/schema';
-import type { ReadonlyState } from '../../state-machine/index.ts';
 import { completeListener, documentWith } from '../configuration/state/index.ts';
-import type { CertificateChoice } from './certificate-choice.ts';
 import { itemsOfDocument, locator } from './locate.ts';
+import type { Review } from './review.ts';
 import { namesIn } from './state/rows.ts';
-import type { Options, Target } from './target.ts';
+import type { Target } from './target.ts';
 
 /** Marks a mistake in a shared item, which is not that of an app. */
 const ELSEWHERE = { path: '', message: '' };
 
-export function mistakesOf(
-  targets: readonly Target[],
-  { after, choice }: { readonly after: ReadonlyState; readonly choice: CertificateChoice },
-  readSecret: Options['readSecret'] = () => null,
-): ErrorDetail[] {
+export function mistakesOf({ batch, after, uses: { choice } }: Review, targets: readonly Target[]): ErrorDetail[] {
+  const { readSecret = () => null } = batch.options;
   const byListener = Map.groupBy(
     targets.flatMap(({ origins }) => origins),
     ({ listener }) => listener.name,

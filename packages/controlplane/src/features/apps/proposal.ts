@@ -57,10 +57,9 @@ export function proposeApps(state: ReadonlyState, wishes: readonly Wish[], optio
   const targets = wishes.map((wish) => planApp(batch, wish));
   const ownerOf = checkNames(batch, wishes, targets);
   const proposal = proposalOf(state, batch.routes, targets, options);
-  const { after, uses } = previewDelta(state, proposal.delta);
-  const found = reviewTargets({ batch, ownerOf, after, uses }, targets);
-  const mistakes = mistakesOf(targets, { after, choice: uses.choice }, options.readSecret).map(rewordMessage);
-  return { ...proposal, warnings: [...proposal.warnings, ...found, ...mistakes] };
+  const review = { batch, ownerOf, ...previewDelta(state, proposal.delta) };
+  const found = [...reviewTargets(review, targets), ...mistakesOf(review, targets).map(rewordMessage)];
+  return { ...proposal, warnings: [...proposal.warnings, ...found] };
 }
 
 export function proposeRollback(

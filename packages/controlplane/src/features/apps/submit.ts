@@ -27,7 +27,7 @@ import {
   needLevel,
   secretReader,
 } from '../configuration/index.ts';
-import { type DeltaRows, EMPTY_DELTA, planDeltaRows } from '../configuration/state/index.ts';
+import { type DeltaRows, planDeltaRows } from '../configuration/state/index.ts';
 import type { NodePorts } from './client-ports.ts';
 import { affectedBy, effectsOfProposal, refuseAffected } from './gate.ts';
 import { itemsOfDocument, itemsOfState, locator } from './locate.ts';
@@ -35,14 +35,13 @@ import { distinct } from './parse.ts';
 import { type Proposal, refuseUndecided } from './proposal.ts';
 import { checkProposal } from './scope.ts';
 import { basisOf } from './state/basis.ts';
+import { NO_CHANGE } from './state/commands.ts';
 import type { Options } from './target.ts';
 import { versionOfApps } from './versions.ts';
 
-export interface AppParameters extends WriteParameters, GuardParameters {
+export interface AppParameters extends WriteParameters, GuardParameters, Pick<Options, 'edits' | 'exact'> {
   readonly ifVersion?: string;
-  readonly edits?: 'merge' | 'overwrite';
   readonly takeOver?: boolean;
-  readonly exact?: boolean;
   readonly changeApps?: string;
 }
 
@@ -84,21 +83,8 @@ export async function submitApps(exchange: Exchange, operation: Operation): Prom
     const draft = markAdmitted({ ...envelope, ...content, ...(attemptKey && { key: attemptKey }) }) as Draft;
     return JSON.parse(await commit(context, request, reply, draft)) as WriteResponse;
   };
-  for (const attemptKey of keys) {
-    await host.read('linearizable');
+  const attempt = async (attemptKey: string | undefined): Promise<AppResult> => {
     const { state, revision } = host;
-    try {
-      // A repeated request must get its first result, although the state that it was computed from is gone.
-      if (attemptKey && query.dryRun !== true && hasOutcome(state, origin.author, attemptKey))
-        return {
-          ...(await send({ records: [], delta: EMPTY_DELTA, basis: '', summary: '' }, attemptKey)),
-          apps: [],
-          kept: [],
-        };
-    } catch (error) {
-      if (isOvertaken(error)) continue;
-      throw error;
-    }
     const { ifMatch = revision } = origin;
     if (ifMatch !== revision && !(query.ifVersion !== undefined && key === undefined && isUnchanged?.(state, ifMatch)))
       throw revisionMismatch(revision);
@@ -156,13 +142,21 @@ export async function submitApps(exchange: Exchange, operation: Operation): Prom
       ...(origin.ifMatch !== undefined && { ifMatch: revision }),
       ...(guard && examined.changed && { guard }),
     };
+    const result = await send(content, attemptKey);
+    await recordReverted(host, proposal, origin);
+    return { ...result, ...outcome, ...(warnings.length > 0 && { warnings }) };
+  };
+  for (const attemptKey of keys) {
+    await host.read('linearizable');
+    const { state, revision } = host;
+    const isRepeated = attemptKey && query.dryRun !== true && hasOutcome(state, origin.author, attemptKey);
     try {
-      const result = await send(content, attemptKey);
-      await recordReverted(host, proposal, origin);
-      return { ...result, ...outcome, ...(warnings.length > 0 && { warnings }) };
+      // A repeated request must get its first result, although the state that it was computed from is gone.
+      return isRepeated ? { ...(await send(NO_CHANGE, attemptKey)), apps: [], kept: [] } : await attempt(attemptKey);
     } catch (error) {
-      const isLate = key === undefined && error instanceof FlotillaError && error.code === 'REVISION_MISMATCH';
-      if (!(isOvertaken(error) || isLate) || host.revision === revision) throw error;
+      const code = error instanceof FlotillaError ? error.code : null;
+      const isOvertaken = code === 'VERSION_MISMATCH' || (code === 'REVISION_MISMATCH' && key === undefined);
+      if (!isOvertaken || (!isRepeated && host.revision === revision)) throw error;
     }
   }
   throw new FlotillaError('TOO_MANY', 'the app is being changed by other requests; nothing was changed');
@@ -178,8 +172,6 @@ function optionsOf({ context, request, node }: Exchange): Options {
 async function recordReverted(host: ClusterHost, { revertedShift: id }: Proposal, { author, source }: RequestOrigin) {
   if (id !== undefined) await host.propose({ type: 'deployment.revert', id, author, source }).catch(() => null);
 }
-
-const isOvertaken = (error: unknown): boolean => error instanceof FlotillaError && error.code === 'VERSION_MISMATCH';
 
 function fingerprint({ method, url, query, body }: FastifyRequest): string {
   const { wait: _wait, timeoutMs: _timeoutMs, ...parameters } = query as AppParameters;

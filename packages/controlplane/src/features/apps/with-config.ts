@@ -12,7 +12,7 @@ import { previewDelta } from './leftovers.ts';
 import { itemsOfDocument, locator } from './locate.ts';
 import { within } from './file-paths.ts';
 import { type Proposal, proposeApps } from './proposal.ts';
-import { keyOf, liveApp, liveApps, namesIn } from './state/rows.ts';
+import { keyOf, liveApp, namesIn } from './state/rows.ts';
 import type { Options, Wish } from './target.ts';
 
 const inConfig = within('config');
@@ -79,11 +79,7 @@ export function proposeWithConfig(
     certificates: [],
     ...(omitDefaults(ConfigSchema, lists) as object),
   };
-  const mentioned = new Set(own.listeners.flatMap(({ routes }) => routes.map(siteOf)));
-  const inserted = [...hosts.keys(), ...liveApps(state).flatMap(({ owns }) => namesIn(owns, 'host'))].filter(
-    (host) => !mentioned.has(host),
-  );
-  const original = originalPaths(state, config, document, new Set(inserted));
+  const original = originalPaths(state, config, document, kept.hosts);
   const names = new Set(wishes.map(({ app }) => `apps.${app.app}`));
   return {
     ...{ ...proposal, document, delta: { ...delta, listeners: [], pools: [], certificates: [] } },

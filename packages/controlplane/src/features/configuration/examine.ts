@@ -27,7 +27,7 @@ import { type Delta, type DeltaRows, planDelta } from './state/delta.ts';
 import { diffConfig } from './state/diff.ts';
 import { EMPTY_DOCUMENT } from './state/item-relations.ts';
 import type { ConfigPlan } from './state/plan-result.ts';
-import { stateAfter } from './state/planned-state.ts';
+import { poolsIn, stateAfter } from './state/planned-state.ts';
 import { readItem, steeringOf } from './state/reads.ts';
 import { completeListener } from './state/stored.ts';
 import type { ConfigContext, WriteResult } from './submit.ts';
@@ -161,10 +161,6 @@ function diffOfPlan(
   plan: ConfigPlan,
   hosts: ReadonlySet<string>,
 ): ConfigDiff {
-  const pools = new Set([
-    ...Object.keys(plan.pools),
-    ...Object.keys(plan.backends).map((key) => key.slice(0, key.indexOf('/'))),
-  ]);
   const narrowed = (row: StoredListener, other: StoredListener | undefined): StoredListener => {
     const routes = row.routes.filter((route) => hosts.has(siteOf(route)));
     if (!row.tls || !other?.tls) return { ...row, routes };
@@ -178,7 +174,7 @@ function diffOfPlan(
       const row = state.listeners.get(name);
       return row === undefined ? [] : completeListener(narrowed(row, other.listeners.get(name)), NEWEST_LEVEL);
     }),
-    pools: [...pools].flatMap((name) => readItem(state, 'pools', name) ?? []),
+    pools: [...poolsIn(plan)].flatMap((name) => readItem(state, 'pools', name) ?? []),
     certificates: Object.keys(plan.certificates).flatMap((name) => readItem(state, 'certificates', name) ?? []),
   });
   const diff = diffConfig(documentOf(before, after), documentOf(after, before));

@@ -10,6 +10,8 @@ import { keepCurrent } from './state/keep-current.ts';
 export interface KeptApps {
   /** The document with the resources of the apps that it does not mention. */
   readonly document: unknown;
+  /** The hosts whose routes were put into it. */
+  readonly hosts: ReadonlySet<string>;
   readonly kept: readonly string[];
   /** The apps for whose hosts the document has no routes, or else the teams whose secret or certificate it lacks. */
   readonly lacking: readonly string[];

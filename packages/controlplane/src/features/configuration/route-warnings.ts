@@ -26,6 +26,7 @@ import type { ResourcePut } from './state/commands.ts';
 import { planConfigCommand } from './state/config-commands.ts';
 import { backendIds } from './state/found-backends.ts';
 import type { ConfigPlan } from './state/plan-result.ts';
+import { poolsIn } from './state/planned-state.ts';
 import { keyOfRoute, routesWithKey } from './state/route-keys.ts';
 import type { StoredRoute } from './state/tables.ts';
 
@@ -100,9 +101,6 @@ function viewOf(state: ReadonlyState, overlays: readonly Overlay[] = []): Access
     },
   };
 }
-
-const poolsIn = ({ pools = {}, backends = {} }: Overlay): Set<string> =>
-  new Set([...Object.keys(pools), ...Object.keys(backends).map((key) => key.slice(0, key.indexOf('/')))]);
 
 /** The paths within a listener that is written, or whose route is, are relative to it. */
 function relativeTo(draft: Draft, { listeners }: AccessView, warnings: readonly ErrorDetail[]): ErrorDetail[] {

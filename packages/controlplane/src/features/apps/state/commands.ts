@@ -1,7 +1,7 @@
 /** The log command of apps. */
 import type { GuardSettings } from '@flotilla/shared/schema';
 import type { Envelope } from '../../../state/commands.ts';
-import type { Delta } from '../../configuration/state/index.ts';
+import { type Delta, EMPTY_DELTA } from '../../configuration/state/index.ts';
 import type { VersionContent } from './tables.ts';
 
 export interface AppRecord {
@@ -28,6 +28,9 @@ export interface AppChange extends Envelope {
   readonly ifMatch?: number;
   readonly guard?: GuardSettings;
 }
+
+/** The content of a command that only asks for the result of an earlier request. */
+export const NO_CHANGE = { records: [], delta: EMPTY_DELTA, basis: '', summary: '' };
 
 declare module '../../../state/commands.ts' {
   interface CommandsByFeature {

@@ -5,9 +5,9 @@ import Type from 'typebox';
 import { commandSchema, countField, textField } from '../../../state/command-schema.ts';
 import type { StateFeature } from '../../../state/feature.ts';
 import { Table } from '../../../state/table.ts';
-import { DeltaSchema, EMPTY_DELTA, redactDocument } from '../../configuration/state/index.ts';
+import { DeltaSchema, redactDocument } from '../../configuration/state/index.ts';
 import { applyAppChange } from './apply.ts';
-import type { AppChange } from './commands.ts';
+import { type AppChange, NO_CHANGE } from './commands.ts';
 import { removeEmptyApps, restoreAppsOf, undoVersions } from './lifecycle.ts';
 import { appsDigest, checkClaims } from './rows.ts';
 import type { AppsTables } from './tables.ts';
@@ -41,15 +41,7 @@ export const appsState: StateFeature<AppChange, AppsTables> = {
         records: command.records.map(({ name, owns }) => ({ name, owns })),
         ...(command.document !== undefined && { document: redactDocument(command.document) }),
       }),
-      asRequested: ({ v, type, request }) => ({
-        v,
-        type,
-        request,
-        records: [],
-        delta: EMPTY_DELTA,
-        basis: '',
-        summary: '',
-      }),
+      asRequested: ({ v, type, request }) => ({ v, type, request, ...NO_CHANGE }),
     },
   },
   afterPlan: removeEmptyApps,

@@ -25,7 +25,7 @@ import { readDocument } from './history.ts';
 import { isUnused, validateInIsolation } from './item-relations.ts';
 import { KINDS, rowsOf } from './kinds.ts';
 import type { ConfigPlan, Planned, Refused } from './plan-result.ts';
-import { stateAfter } from './planned-state.ts';
+import { poolsIn, stateAfter } from './planned-state.ts';
 import { planSummary } from './summary.ts';
 
 const DELTA_LISTS = ['listeners', 'pools', 'certificates'] as const;
@@ -177,7 +177,7 @@ function withCertificates(tls: Tls, gone: ReadonlySet<string>, added: Tls | null
 function isValidAlone(state: ReadonlyState, { plan, parts }: Extract<DeltaRows, { readonly ok: true }>): boolean {
   if (DELTA_LISTS.reduce((sum, list) => sum + Object.keys(plan[list]).length, 0) > ISOLATED_MAX_COUNT) return false;
   const [after, level] = [stateAfter(state, plan), clusterLevel(state)];
-  const pools = new Set([...Object.keys(plan.pools), ...Object.keys(plan.backends).map(poolOfKey)]);
+  const pools = poolsIn(plan);
   const isValid = (list: DeltaList, name: string, item: object | undefined): boolean =>
     item === undefined
       ? isUnused(after, list, name, level)
@@ -207,5 +207,3 @@ function isValidAlone(state: ReadonlyState, { plan, parts }: Extract<DeltaRows, 
     [...pools].every(isValidPool)
   );
 }
-
-const poolOfKey = (key: string): string => key.slice(0, key.indexOf('/'));

@@ -59,7 +59,7 @@ export {
 export { keptValues, KINDS, ownerOf, rowsOf } from './kinds.ts';
 export { compiledRoute, mergeRoutes, readProvidedRoutes } from './merged-routes.ts';
 export type { Change, ConfigCommand, ConfigPlan, Planned, PlannedOk, ResourceCommand } from './plan-result.ts';
-export { stateAfter } from './planned-state.ts';
+export { poolsIn, stateAfter } from './planned-state.ts';
 export { bgpPropagationMs, dnsPropagationMs, propagationMs } from './propagation.ts';
 export {
   configItemsCount,

@@ -1,5 +1,6 @@
 /** Shows the state as it would be after a plan, without copying any table. */
 import { LIST_NAMES } from '@flotilla/shared';
+import type { UndoRow } from '../../../state/rows.ts';
 import type { ReadonlyState, ReadonlyTable } from '../../../state/state.ts';
 import { byCodeUnit } from '../../../state/table.ts';
 import type { ConfigPlan } from './plan-result.ts';
@@ -44,3 +45,7 @@ function withRows<V>(table: ReadonlyTable<V>, written: readonly (readonly [strin
     sortedKeys: () => keys().toArray().sort(byCodeUnit),
   };
 }
+
+/** Returns the pools whose row or backends a plan, or an undo record, writes. */
+export const poolsIn = ({ pools = {}, backends = {} }: Pick<UndoRow, 'pools' | 'backends'>): Set<string> =>
+  new Set([...Object.keys(pools), ...Object.keys(backends).map((key) => key.slice(0, key.indexOf('/')))]);
