@@ -2,7 +2,7 @@
 import { certificateFacts } from '../certificate-facts.ts';
 import { type Acme, type Certificate, type Document, freeName, namesOf } from './document.ts';
 import { isAddress, isForHost, isPublicName } from './hosts.ts';
-import { directoryOf, findOrder, isLetsEncrypt, type Order, orderOf } from './orders.ts';
+import { directoryOf, findOrder, isLetsEncrypt, keeping, type Order, orderOf } from './orders.ts';
 import { PlacementError } from './placement-error.ts';
 import type { App } from './schema.ts';
 
@@ -62,14 +62,14 @@ export function chooseCertificate(
   const common = commonCertificate(app, host, [...chosen, ...others], context);
   if (stored === undefined && common !== undefined) return using(common);
   if (stored === undefined && !app.acme && !isPublicName(host)) return currentCertificate(shared, host, context);
-  // The app's order gives way to what a new cluster would use, unless the same file would then get another CA.
+  // The app's order gives way to what a new cluster would use, but an upgrade or a takeover alone must not change its CA.
   const isReady = common !== undefined && (chosen.includes(common) || isAvailable(common, context));
-  if (isReady && stored !== undefined && former.includes(stored))
-    if (kept === undefined || (common.acme && directoryOf(common.acme) === directoryOf(order().settings)))
-      return using(common);
+  const isHeld =
+    isReady && history.isInherited && !(common.acme && directoryOf(common.acme) === directoryOf(order().settings));
+  if (isReady && !isHeld && stored !== undefined && former.includes(stored)) return using(common);
   if (stored === undefined && isAddress(host))
     throw new PlacementError('acme-for-address', `needs a host name, but ${host} is an address`);
-  const { settings, warning } = order();
+  const { settings, warning } = isHeld ? keeping(host, order().settings) : order();
   const isMoved = stored === undefined || directoryOf(stored.acme) !== directoryOf(settings);
   if (isMoved && !isPublicName(host) && isLetsEncrypt(settings))
     throw new PlacementError('private-name', `no public CA issues certificates for ${host}`);

@@ -50,7 +50,7 @@ export function hasSameSettings(a: OrderSettings, b: OrderSettings): boolean {
 const lineFor = (acme: OrderSettings): string =>
   `acme: ${JSON.stringify({ directory: directoryOf(acme), ...shortSettings(acme) })}`;
 
-const keeping = (host: string, settings: OrderSettings): Order => ({
+export const keeping = (host: string, settings: OrderSettings): Order => ({
   settings,
   warning: `the certificate of ${host} keeps a CA or settings that a new cluster would not give it; add the line ${lineFor(settings)}, or name another CA there`,
 });

@@ -112,6 +112,18 @@ it('keeps the CA of a version from before an upgrade, until the file changes its
   expect(orderOf()).toMatchObject(ACME);
 });
 
+it('keeps the order of a version from before an upgrade beside a wildcard of another CA, until the file names its CA', () => {
+  const proposal = log.propose(shop());
+  const records = JSON.parse(JSON.stringify(proposal.records).replace('isDerived', 'unknown'));
+  log.must(log.commandOf({ ...proposal, records }));
+  put('all', { acme: { ...ACME, domains: ['*.example.com'] } });
+  issue('all');
+  for (const algorithm of ['random', 'maglev'])
+    expect(warningsOf(log.apply(shop('shop', { algorithm })))).toContain('keeps a CA');
+  expect(warningsOf(log.apply(shop('shop', { acme: { directory: DEFAULT_ACME_DIRECTORY } })))).toBe('');
+  expect([presented(), orderOf()?.directory]).toEqual([['shop-example-com'], DEFAULT_ACME_DIRECTORY]);
+});
+
 describe('a valid certificate', () => {
   beforeEach(() => {
     log.apply(shop('shop anna', { hosts: ['example.com', 'anna.example.com'] }));
@@ -155,6 +167,13 @@ describe('a valid certificate', () => {
     expect(log.apply(file).apps[0]?.hosts[1]?.certificates).toEqual(['anna-example-com']);
     issue('all');
     log.apply(file);
+    expect(presented()).toEqual(['example-com', 'all']);
+  });
+
+  it("gives way to the cluster's wildcard of another CA too, as in a new cluster", () => {
+    put('all', { acme: { ...ACME, domains: ['*.example.com'] } });
+    issue('all');
+    log.apply(shop('', { hosts: ['example.com', 'anna.example.com'] }));
     expect(presented()).toEqual(['example-com', 'all']);
   });
 });
