@@ -10,7 +10,7 @@ import { invalidApps } from './parse.ts';
 import { type LiveRoutes, storedListener } from './site.ts';
 import { currentVersion, keyOf, namesIn } from './state/rows.ts';
 import type { AppRow } from './state/tables.ts';
-import type { Target } from './target.ts';
+import type { Options, Target } from './target.ts';
 import { Uses, userText } from './uses.ts';
 import { appOf } from './versions.ts';
 
@@ -33,8 +33,7 @@ export function findLeftovers(
   state: ReadonlyState,
   live: LiveRoutes,
   targets: readonly Target[],
-  delta: Delta,
-  isOfTeam = false,
+  { delta, isOfTeam }: { readonly delta: Delta } & Pick<Options, 'isOfTeam'>,
 ): Leftovers {
   const owned = new Set(targets.flatMap(({ owns }) => [...(owns ?? [])]));
   const candidates = new Map(

@@ -117,7 +117,7 @@ export function proposeMaintenance(
 
 function proposalOf(state: ReadonlyState, routes: LiveRoutes, targets: readonly Target[], options: Options): Proposal {
   const written = buildDelta(state, routes, targets);
-  const { removals, interim, warnings } = findLeftovers(state, routes, targets, written.delta, options.isOfTeam);
+  const { removals, interim, warnings } = findLeftovers(state, routes, targets, { ...options, ...written });
   const records: AppRecord[] = [];
   const apps = targets.map((target): AppOutcome => {
     const { app, previous, version, edits, conflicts, takesOver, deferredRedirects } = target;

@@ -27,7 +27,7 @@ export function retirement(state: ReadonlyState): Draft | null {
     });
     return { ...target, origins, leftovers, owns: new Set(row.owns).difference(new Set(leftovers)) };
   });
-  const delta = { ...EMPTY_DELTA, ...findLeftovers(state, routes, targets, EMPTY_DELTA).removals };
+  const delta = { ...EMPTY_DELTA, ...findLeftovers(state, routes, targets, { delta: EMPTY_DELTA }).removals };
   const gone = new Set(
     [...delta.removed.certificates, ...(delta.unlisted ?? [])].map((name) => keyOf('certificate', name)),
   );

@@ -10,7 +10,7 @@ import {
   RESPONSE_BODY_MAX_CHARS,
   TEXT_MAX_CHARS,
 } from '@flotilla/shared/schema';
-import type { FastifyInstance, FastifyRequest } from 'fastify';
+import type { FastifyInstance, FastifyRequest, RouteShorthandOptions } from 'fastify';
 import Type from 'typebox';
 import { ConfigQuery, fresh, idParameter, list, ReadQuery, validatedLater } from '../../api/exchange.ts';
 import { addRoute, type RouteResult } from '../../api/route.ts';
@@ -87,17 +87,17 @@ async function defaultBody(request: FastifyRequest): Promise<void> {
   request.body ??= {};
 }
 
-type Parts = Partial<Record<'querystring' | 'body', object>>;
+type Parts = RouteShorthandOptions & { readonly querystring: object; readonly body?: object };
 
-const optionsOf = (endpoint: Endpoint, role: 'viewer' | 'admin', summary: string, parts: Parts) => ({
-  config: { role },
-  schema: {
-    tags: ['apps'],
-    summary,
-    ...(endpoint.includes(':name') && { params: closed({ name: idParameter }) }),
-    ...parts,
-  },
-});
+function optionsOf(
+  endpoint: Endpoint,
+  summary: string,
+  { querystring, body, ...options }: Parts,
+): RouteShorthandOptions {
+  const params = endpoint.includes(':name') && { params: closed({ name: idParameter }) };
+  const schema = { tags: ['apps'], summary, ...params, querystring, ...(body && { body }) };
+  return { config: { role: 'admin' }, ...options, schema };
+}
 
 export function appRoutes(app: FastifyInstance, context: ConfigContext, node: NodePorts & Visitor): void {
   readRoutes(app, context, node);
@@ -106,12 +106,10 @@ export function appRoutes(app: FastifyInstance, context: ConfigContext, node: No
 
 function readRoutes(app: FastifyInstance, context: ConfigContext, node: NodePorts & Visitor): void {
   type Reader<E extends Endpoint> = (host: ClusterHost, request: FastifyRequest) => Promise<RouteResult<E>>;
+  const parts: Parts = { config: { role: 'viewer' }, querystring: ReadQuery };
   const add = <E extends Endpoint>(endpoint: E, summary: string, read: Reader<E>): void =>
-    addRoute(
-      app,
-      endpoint,
-      optionsOf(endpoint, 'viewer', summary, { querystring: ReadQuery }),
-      async (request, reply) => read(await fresh(context, request, reply), request),
+    addRoute(app, endpoint, optionsOf(endpoint, summary, parts), async (request, reply) =>
+      read(await fresh(context, request, reply), request),
     );
   const nameOf = ({ params }: FastifyRequest): string => (params as { name: string }).name;
   add('GET /v1/apps', 'List the apps', async (host, request) => {
@@ -127,24 +125,21 @@ function readRoutes(app: FastifyInstance, context: ConfigContext, node: NodePort
 }
 
 function writeRoutes(app: FastifyInstance, context: ConfigContext, node: NodePorts): void {
-  const add = (endpoint: Endpoint, name: keyof typeof Handlers, summary: string, parts: Parts, options = {}): void => {
-    addRoute(app, endpoint, { ...optionsOf(endpoint, 'admin', summary, parts), ...options }, async (request, reply) =>
+  const add = (endpoint: Endpoint, name: keyof typeof Handlers, summary: string, parts: Parts): void =>
+    addRoute(app, endpoint, optionsOf(endpoint, summary, parts), async (request, reply) =>
       (await import('./handlers.ts'))[name]({ context, request, reply, node }),
     );
-  };
-  const [change, optionalBody] = [{ querystring: withGuardParameters(ChangeQuery) }, { preValidation: defaultBody }];
+  const change = { querystring: withGuardParameters(ChangeQuery) };
   const one = { querystring: ApplyQuery, body: validatedLater({ ...AppSchema, required: ['hosts'] }) };
-  const several = { querystring: closed({ ...ApplyQuery.properties, ...KEEP_PARAMETERS }), body: AppsBody };
-  const rollback = { querystring: ApplyQuery, body: RollbackBody };
-  const operator = { config: { role: 'operator' } };
-  const page = { ...change, body: MaintenanceBody };
+  const querystring = closed({ ...ApplyQuery.properties, ...KEEP_PARAMETERS });
+  const several = { querystring, body: AppsBody, bodyLimit: DOCUMENT_MAX_BYTES };
+  const rollback = { querystring: ApplyQuery, body: RollbackBody, preValidation: defaultBody };
+  const maintenance: Parts = { ...change, config: { role: 'operator' } };
+  const page = { ...maintenance, body: MaintenanceBody, preValidation: defaultBody };
   add('PUT /v1/apps/:name', 'putApp', 'Create an app, or make it equal to the body', one);
-  add('POST /v1/apps', 'postApps', 'Apply several apps in one revision', several, { bodyLimit: DOCUMENT_MAX_BYTES });
+  add('POST /v1/apps', 'postApps', 'Apply several apps in one revision', several);
   add('DELETE /v1/apps/:name', 'deleteApp', 'Delete an app and what only it uses', change);
-  add('POST /v1/apps/:name/rollback', 'rollBackApp', 'Restore an earlier version of an app', rollback, optionalBody);
-  add('PUT /v1/apps/:name/maintenance', 'setMaintenance', 'Respond to the requests of an app with 503', page, {
-    ...operator,
-    ...optionalBody,
-  });
-  add('DELETE /v1/apps/:name/maintenance', 'setMaintenance', 'End the maintenance of an app', change, operator);
+  add('POST /v1/apps/:name/rollback', 'rollBackApp', 'Restore an earlier version of an app', rollback);
+  add('PUT /v1/apps/:name/maintenance', 'setMaintenance', 'Respond to the requests of an app with 503', page);
+  add('DELETE /v1/apps/:name/maintenance', 'setMaintenance', 'End the maintenance of an app', maintenance);
 }
