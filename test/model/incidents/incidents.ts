@@ -1,7 +1,8 @@
-/** What can happen to a simulated site for 20 seconds. */
+/** What can happen to a simulated site for 20 seconds, unless it says otherwise. */
 import type { Server } from './server.ts';
 
 export interface Incident {
+  readonly lastsMs?: number;
   /** What goes wrong with the first server. */
   readonly faults?: Partial<Server['faults']>;
   /** The first server starts again with empty caches. */
@@ -14,6 +15,8 @@ export interface Incident {
   /** The load, as a part of the capacity. What exceeds the usual load comes from the same visitors, or from new ones. */
   readonly load?: number;
   readonly areVisitorsNew?: boolean;
+  /** The additional visitors all want the same page. */
+  readonly hasPopularPage?: boolean;
   /** All work takes this much longer, at once or more and more. */
   readonly addedMs?: number;
   readonly isGradual?: boolean;
@@ -46,6 +49,7 @@ export const INCIDENTS = {
   'full-load': { load: 1 },
   surge: { load: 1.5 },
   launch: { load: 1.5, areVisitorsNew: true },
+  newsletter: { load: 0.85, areVisitorsNew: true, hasPopularPage: true, lastsMs: 60_000 },
   'all-slower': { addedMs: 1_000 },
   'all-much-slower': { addedMs: 2_600 },
   'slower-surge': { load: 1, addedMs: 1_000 },

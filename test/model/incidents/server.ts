@@ -25,22 +25,37 @@ const HEALTHY = {
   hasLostFiles: false,
 };
 
+/** A request makes this many queries, each of which is as slow as the database is at that time. */
+const QUERIES_COUNT = 4;
+
+/** It does as much as `workers` would, but only with very many open requests. */
+export interface Database {
+  readonly workers: number;
+  openCount: number;
+}
+
+export interface Capacity {
+  readonly workers: number;
+  readonly slowdown: number;
+  readonly isAsync: boolean;
+  readonly takesBatches: boolean;
+  readonly database: Database | null;
+}
+
 export class Server {
   /** What an incident changes. */
   readonly faults = { ...HEALTHY };
   readonly #agenda: Agenda;
-  readonly #workersCount: number;
-  readonly #slowdown: number;
+  readonly #capacity: Capacity;
   readonly #backlog: { readonly workMs: number; readonly done: () => void }[] = [];
   readonly #hung: (() => void)[] = [];
   #busyCount = 0;
   #seenCount = 0;
   #servedCount = Infinity;
 
-  constructor(agenda: Agenda, workersCount: number, slowdown: number) {
+  constructor(agenda: Agenda, capacity: Capacity) {
     this.#agenda = agenda;
-    this.#workersCount = workersCount;
-    this.#slowdown = slowdown;
+    this.#capacity = capacity;
   }
 
   serve({ type, workMs, needsWorker, status }: Job, respond: (status: number) => void): void {
@@ -74,18 +89,31 @@ export class Server {
   }
 
   #work(): void {
-    while (!this.faults.hangs && this.#busyCount < this.#workersCount) {
-      const job = this.#backlog.shift();
-      if (job === undefined) return;
+    const { workers, slowdown, isAsync, takesBatches, database } = this.#capacity;
+    const maxCount = takesBatches ? 1 : isAsync || database !== null ? Infinity : workers;
+    while (!this.faults.hangs && this.#busyCount < maxCount && this.#backlog.length > 0) {
+      const jobs = this.#backlog.splice(0, takesBatches ? Infinity : 1);
       this.#busyCount++;
       const finish = (): void => {
         if (this.faults.hangs) return void this.#hung.push(finish);
         this.#busyCount--;
-        this.#agenda.after(NETWORK_MS, job.done);
+        for (const { done } of jobs) this.#agenda.after(NETWORK_MS, done);
         this.#work();
       };
-      const coldSlowdown = 1 + (COLD_SLOWDOWN - 1) * Math.max(0, 1 - this.#servedCount++ / WARM_COUNT);
-      this.#agenda.after(job.workMs * this.#slowdown * this.faults.slowdown * coldSlowdown, finish);
+      const coldSlowdown = 1 + (COLD_SLOWDOWN - 1) * Math.max(0, 1 - this.#servedCount / WARM_COUNT);
+      this.#servedCount += jobs.length;
+      const meanMs = jobs.reduce((sum, { workMs }) => sum + workMs, 0) / jobs.length;
+      const workMs = meanMs * (1 + (jobs.length - 1) / workers) * slowdown * this.faults.slowdown * coldSlowdown;
+      if (database === null) this.#agenda.after(workMs, finish);
+      else this.#query(database, workMs / QUERIES_COUNT, QUERIES_COUNT, finish);
     }
+  }
+
+  #query(database: Database, queryMs: number, leftCount: number, finish: () => void): void {
+    if (leftCount === 0) return finish();
+    this.#agenda.after(queryMs * (1 + database.openCount++ / database.workers), () => {
+      database.openCount--;
+      this.#query(database, queryMs, leftCount - 1, finish);
+    });
   }
 }

@@ -10,7 +10,7 @@ import type { Incident } from './incidents.ts';
 import { type Job, Server } from './server.ts';
 import { REQUEST_TYPES, type RequestType, type Site } from './site.ts';
 
-const [BEGIN_MS, END_MS, STOP_MS] = [30_000, 50_000, 60_000];
+const [BEGIN_MS, LASTS_MS, AFTER_MS] = [30_000, 20_000, 10_000];
 const VISITORS_COUNT = 200;
 const POLL_MS = 12_000;
 const SOCKET_MS = 20_000;
@@ -61,6 +61,7 @@ class Simulation {
   readonly #site: Site;
   readonly #incident: Incident;
   readonly #seed: number;
+  readonly #endMs: number;
   readonly #servers: Server[];
   readonly #cluster: SimulatedCluster;
   readonly #visitors: Visitor[];
@@ -70,9 +71,11 @@ class Simulation {
 
   constructor(site: Site, incident: Incident, seed: number) {
     [this.#site, this.#incident, this.#seed] = [site, incident, seed];
-    this.#servers = site.servers.map(
-      ({ workers, slowdown }) => new Server(this.#agenda, site.isAsync ? Infinity : workers, slowdown),
-    );
+    this.#endMs = BEGIN_MS + (incident.lastsMs ?? LASTS_MS);
+    const workers = site.servers.reduce((sum, server) => sum + server.workers / server.slowdown, 0);
+    const database = site.contention === 'database' ? { workers, openCount: 0 } : null;
+    const common = { isAsync: site.isAsync, takesBatches: site.contention === 'batches', database };
+    this.#servers = site.servers.map((server) => new Server(this.#agenda, { ...server, ...common }));
     this.#counts = this.#servers.map(() => 0);
     this.#cluster = new SimulatedCluster(this.#agenda, site, seed);
     this.#visitors = Array.from({ length: VISITORS_COUNT }, (_, number) =>
@@ -83,16 +86,16 @@ class Simulation {
   run(): Result {
     const agenda = this.#agenda;
     agenda.at(BEGIN_MS, () => this.#begin());
-    agenda.at(END_MS, () => this.#servers.forEach((server) => server.recover()));
+    agenda.at(this.#endMs, () => this.#servers.forEach((server) => server.recover()));
     this.#scheduleVisits();
-    agenda.runUntil(STOP_MS + PATIENT_MS + HANG_MS);
+    agenda.runUntil(this.#endMs + AFTER_MS + PATIENT_MS + HANG_MS);
     const { lostCount, duringCount, repeatedCount, movedCount } = this.#totals;
     const [tallies, counts, events] = [this.#tallies, this.#counts, this.#cluster.events];
     return { tallies, lostPercent: (100 * lostCount) / duringCount, repeatedCount, movedCount, counts, events };
   }
 
   get #isDuring(): boolean {
-    return this.#agenda.nowMs >= BEGIN_MS && this.#agenda.nowMs < END_MS;
+    return this.#agenda.nowMs >= BEGIN_MS && this.#agenda.nowMs < this.#endMs;
   }
 
   /** How many pages all workers can serve per millisecond. */
@@ -113,11 +116,11 @@ class Simulation {
     }
     if (this.#incident.isDown === true && this.#servers.length > 1) {
       this.#cluster.noteVerdict('down');
-      this.#agenda.at(END_MS, () => this.#cluster.noteVerdict('up'));
+      this.#agenda.at(this.#endMs, () => this.#cluster.noteVerdict('up'));
     }
     if (repeatedPauseMs !== undefined)
       for (const server of this.#servers)
-        for (let atMs = BEGIN_MS; atMs < END_MS; atMs += repeatedPauseMs + random() * PAUSE_GAP_MAX_MS)
+        for (let atMs = BEGIN_MS; atMs < this.#endMs; atMs += repeatedPauseMs + random() * PAUSE_GAP_MAX_MS)
           this.#agenda.at(atMs, () => server.pause(repeatedPauseMs));
     for (let id = 0; id < batchCount; id++)
       this.#visit(visitor(id, 'batch', '10.3.0.1'), { ...this.#demand('page', id, random), timeoutMs: PATIENT_MS });
@@ -139,9 +142,12 @@ class Simulation {
       const [type] = weights.find(([, weight]) => (rest -= weight) < 0) as [RequestType, number];
       const isNew = random() > load / currentLoad && incident.areVisitorsNew === true;
       const known = this.#visitors[Math.floor(random() * VISITORS_COUNT)] as Visitor;
-      this.#visit(isNew ? visitor(VISITORS_COUNT + id, 'new') : known, this.#demand(type, id, random));
+      const demand = this.#demand(type, id, random);
+      const isPopular = isNew && incident.hasPopularPage === true && REQUEST_TYPES[type].workRatio === 1;
+      const client = isNew ? visitor(VISITORS_COUNT + id, 'new') : known;
+      this.#visit(client, isPopular ? { ...demand, type: 'page', path: '/sale' } : demand);
       const pauseMs = (-Math.log(1 - random()) * meanRatio) / (this.#pagesPerMs * currentLoad);
-      if (this.#agenda.nowMs < STOP_MS) this.#agenda.after(pauseMs, () => arrive(id + 1));
+      if (this.#agenda.nowMs < this.#endMs + AFTER_MS) this.#agenda.after(pauseMs, () => arrive(id + 1));
     };
     this.#agenda.after(1, () => arrive(0));
   }
@@ -153,7 +159,7 @@ class Simulation {
     const normal = Math.sqrt(2 * exponential) * Math.cos(angle);
     const chance = spread === null ? exponential : Math.exp(spread * normal - spread ** 2 / 2);
     const isFile = type === 'asset' || type === 'missing';
-    const progress = isGradual === true ? (2 * (this.#agenda.nowMs - BEGIN_MS)) / (END_MS - BEGIN_MS) : 1;
+    const progress = isGradual === true ? (2 * (this.#agenda.nowMs - BEGIN_MS)) / (this.#endMs - BEGIN_MS) : 1;
     const demand = {
       type,
       path: REQUEST_TYPES[type].path(id),

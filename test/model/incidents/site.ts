@@ -30,6 +30,11 @@ export interface Site {
   readonly servers: readonly { readonly workers: number; readonly slowdown: number }[];
   /** True if the servers are asynchronous, so that `workers` only determines the rate of requests. */
   readonly isAsync: boolean;
+  /**
+   * What makes requests slower the more are open, so that the full capacity takes many at a time: a database that all
+   * servers share, or a model on each server that takes all waiting requests as one batch.
+   */
+  readonly contention: 'database' | 'batches' | null;
   readonly pageMs: number;
   /** The standard deviation of the logarithm of the work, or null if the work is distributed exponentially. */
   readonly spread: number | null;
@@ -52,6 +57,7 @@ export const UNIFORM: Site = {
   threads: 2,
   servers: Array.from({ length: 4 }, () => ({ workers: 4, slowdown: 1 })),
   isAsync: false,
+  contention: null,
   pageMs: 200,
   spread: null,
   load: 0.5,
@@ -77,7 +83,7 @@ export function mixedSite(seed: number): Site {
     isAsync: random() < 0.25,
     pageMs: oneOf(80, 200, 400),
     spread: oneOf(null, 0.3, 0.8),
-    load: oneOf(0.3, 0.5, 0.6),
+    load: oneOf(0.15, 0.3, 0.5, 0.6),
     timeoutMs: oneOf(3_000, 5_000, 10_000, 30_000),
     mix: {
       page: 30,
@@ -96,5 +102,6 @@ export function mixedSite(seed: number): Site {
     hasSessions: random() < 0.4,
     officeRatio: oneOf(0, 0.3, 0.7),
     pool: { algorithm: oneOf('round-robin', 'round-robin', 'least-connections') },
+    contention: oneOf(null, null, null, 'database', 'batches'),
   };
 }
