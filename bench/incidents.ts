@@ -69,6 +69,7 @@ const pool = JSON.parse(options.pool) as object;
 const released = { name: `Flotilla ${options.baseline === undefined ? LAST_RELEASE : basename(options.baseline)}` };
 const current: readonly Contestant[] = [
   { name: 'Flotilla, default', pool },
+  { name: 'Flotilla, learnLimit', pool: { ...pool, learnLimit: true } },
   { name: 'Flotilla, plain', pool: { ...pool, adaptive: false } },
   {
     name: 'Flotilla, reserveWorkers',

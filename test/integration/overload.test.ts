@@ -52,6 +52,7 @@ test('serves a client during the flood of another, and releases the queue if the
         {
           name: 'api',
           adaptive: true,
+          learnLimit: true,
           health: { path: '/ready', timeoutMs: 20_000, intervalMs: 300_000 },
           backends: [{ id: 'b1', address: `127.0.0.1:${port}` }],
         },

@@ -15,7 +15,8 @@ export interface Difference {
 const ONE_CLIENT =
   'One client that fails on one pattern of URLs may be a bot, which woke people for a site that worked.';
 
-const LONE_FLOOD = 'A pool was limited although its flood delayed nobody else, which slowed down batch jobs.';
+const LEARNED_LIMIT =
+  'The default limit starved servers without workers, whose visitors a plain pool would have served.';
 
 export const DIFFERENCES: readonly Difference[] = [
   {
@@ -33,18 +34,18 @@ export const DIFFERENCES: readonly Difference[] = [
     because: ONE_CLIENT,
   },
   {
-    versions: ['0.7.0'],
+    versions: ['0.7.0', '0.8.0'],
     page: 'docs/overload.md',
     step: './flotilla top',
     instead: { output: '… busiest client 127.0.0.2 …' },
-    because: LONE_FLOOD,
+    because: LEARNED_LIMIT,
   },
   {
-    versions: ['0.7.0'],
+    versions: ['0.7.0', '0.8.0'],
     page: 'docs/overload.md',
     step: 'curl -s --max-time 2',
     instead: { command: 'curl -fsS -o /dev/null http://127.0.0.1:8081/page1', output: null },
-    because: LONE_FLOOD,
+    because: LEARNED_LIMIT,
   },
   {
     versions: ['0.8.0'],

@@ -92,6 +92,8 @@ const QUEUE = [
     without(' || !this.needsWorker'),
     queue('passes the queue'),
   ),
+  rule('limits by default', 'adaptive/adaptive-request', without('!pool.learnsLimit || '), queue('passes the limit')),
+  rule('holds writes', 'adaptive/adaptive-request', without(' || this.isWrite'), queue('passes the limit')),
   rule(
     'holds a path by default',
     'adaptive/adaptive-pool',

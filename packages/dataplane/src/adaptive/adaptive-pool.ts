@@ -8,7 +8,6 @@ import { approach } from './request-class.ts';
 import { POOL, poolCell, USAGE } from './traffic-table.ts';
 import { addUsage, type Charge, normalWorkOf, usageOf } from './usage.ts';
 import {
-  GROWTH_RATIO,
   HEAVY_RATIO,
   LASTING_MS,
   MEMORY_MS,
@@ -84,6 +83,11 @@ export class AdaptivePool implements AvoidanceHost {
 
   // ---- the state of the pool ----
 
+  /** Servers without a fixed number of workers complete less under a limit, and latency cannot tell them from the others. */
+  get learnsLimit(): boolean {
+    return this.pool.spec.learnLimit ?? this.reservesWorkers;
+  }
+
   get reservesWorkers(): boolean {
     return this.pool.spec.reserveWorkers === true;
   }
@@ -93,17 +97,9 @@ export class AdaptivePool implements AvoidanceHost {
     return (this.table[this.cell + POOL.shortageUntilMs] as number) > this.nowMs;
   }
 
-  /** True if a surge has caused that, so that the limits apply. */
+  /** True if a surge has caused that. */
   get hasBacklog(): boolean {
     return (this.table[this.cell + POOL.backlogUntilMs] as number) > this.nowMs;
-  }
-
-  /**
-   * True if the backlog has grown since it began, and will last. Until then, only floods wait: responses that
-   * are evenly late may come from a slow dependency, and the one queue of a backend is fairer than one on each node.
-   */
-  get hasBacklogGrown(): boolean {
-    return this.table[this.cell + POOL.grownLatencyMs] === 0;
   }
 
   /** How long the backends have recently taken for requests that need a worker. */
@@ -111,14 +107,12 @@ export class AdaptivePool implements AvoidanceHost {
     return this.table[this.cell + POOL.latencyMs] as number;
   }
 
-  /** Records that an ordinary request has waited for a worker. A long wait is remembered longer, because responses are then rare. */
+  /** Records that a request has waited for a worker. A long wait is remembered longer, because responses are then rare. */
   noteShortage(waitedMs: number): void {
-    const { table, cell, hasBacklog } = this;
+    const { table, cell } = this;
     const untilMs = this.nowMs + MEMORY_MS + waitedMs;
     table[cell + POOL.shortageUntilMs] = untilMs;
-    if (this.usageRatio <= SURGE_RATIO) return;
-    if (!hasBacklog) table[cell + POOL.grownLatencyMs] = Infinity;
-    table[cell + POOL.backlogUntilMs] = untilMs;
+    if (this.usageRatio > SURGE_RATIO) table[cell + POOL.backlogUntilMs] = untilMs;
   }
 
   /** Takes a response that has overtaken all others. */
@@ -129,18 +123,6 @@ export class AdaptivePool implements AvoidanceHost {
     if (!this.hasBacklog) return;
     // A backlog lasts until the queue is empty. Otherwise its end would send the whole queue to the backends.
     if (this.waitingCount > 0) table[cell + POOL.backlogUntilMs] = this.nowMs + MEMORY_MS + latencyMs;
-    const grownMs = table[cell + POOL.grownLatencyMs] as number;
-    if (showsShortage && grownMs === Infinity) table[cell + POOL.grownLatencyMs] = GROWTH_RATIO * latencyMs;
-    else if (showsShortage && latencyMs > grownMs && this.#isLasting) table[cell + POOL.grownLatencyMs] = 0;
-  }
-
-  /** A surge may end before any client gives up, but a backend that is out of service takes longer to return. */
-  get #isLasting(): boolean {
-    if (this.timeoutMs < Infinity) return true;
-    // A backup that waits is not out of service.
-    const priorities = this.pool.backends.map(({ spec }) => spec.priority);
-    const first = priorities.reduce((a, b) => Math.min(a, b), Infinity);
-    return this.#backendsCount < priorities.filter((priority) => priority === first).length;
   }
 
   /** The usage of each backend as a multiple of the normal one, so the loss of a backend raises it too. It is 0 until that is known. */
@@ -169,16 +151,12 @@ export class AdaptivePool implements AvoidanceHost {
     return isDue ? totalMs : 0;
   }
 
-  postponeNormal(): void {
-    this.table[this.cell + POOL.lastingFromMs] = this.nowMs + LASTING_MS;
-  }
-
   /** Adds work to the usage of the pool, and returns the charge for its flows. */
   charge(workMs: number): Charge {
     const { table, cell, nowMs } = this;
     // It takes seconds until a flood causes a backlog, and it must not become normal meanwhile.
     const isCalm = this.usageRatio <= HEAVY_RATIO;
-    if (isCalm) this.postponeNormal();
+    if (isCalm) table[cell + POOL.lastingFromMs] = nowMs + LASTING_MS;
     const isLasting = nowMs > (table[cell + POOL.lastingFromMs] as number);
     const charge = { workMs, nowMs, isNormal: !this.hasBacklog && (isCalm || isLasting) };
     const lastMs = table[cell + USAGE.atMs] || nowMs;

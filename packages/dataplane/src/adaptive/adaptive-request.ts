@@ -86,11 +86,11 @@ export class AdaptiveRequest extends ObservedRequest implements Steering {
     return true;
   }
 
-  /** Why the limits of the backends apply to this request, or null if they do not. */
+  /** Why the limits of the backends apply to this request, or null. A write that waits could be lost with its client. */
   get #limitReason(): QueueReason | null {
     const { pool } = this;
     if (!pool.hasBacklog || this.#isBelowFloor || !this.needsWorker || !this.#mayWait) return null;
-    if (!pool.hasBacklogGrown && !this.isFlood) return null;
+    if (!pool.learnsLimit || this.isWrite) return null;
     return this.share.isClientHeavy ? 'heavy-client' : 'overload';
   }
 

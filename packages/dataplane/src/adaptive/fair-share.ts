@@ -6,7 +6,7 @@ import { hash32 } from '@flotilla/shared';
 import { clientNetwork } from '../routing/address.ts';
 import type { AdaptivePool } from './adaptive-pool.ts';
 import { flowCell, lastVisitMs, noteVisit } from './traffic-table.ts';
-import { FLOOD_MARGIN_RATIO, HEAVY_MARGIN_RATIO, HEAVY_RATIO, KNOWN_MS } from './tuning.ts';
+import { HEAVY_MARGIN_RATIO, HEAVY_RATIO, KNOWN_MS } from './tuning.ts';
 import { addUsage, normalWorkOf, usageOf } from './usage.ts';
 
 /** What each heavy flow adds to the rank of a request. */
@@ -29,13 +29,6 @@ export class FairShare {
 
   get isClientHeavy(): boolean {
     return this.#isHeavy(flowCell(this.#clientHash));
-  }
-
-  /** True if a flow of the request is heavy by a margin that a rare class or a single visitor does not reach by chance. */
-  isFlood(classCell: number): boolean {
-    return [flowCell(this.#clientHash), this.#hostCell, classCell].some((flow) =>
-      this.#isHeavy(flow, FLOOD_MARGIN_RATIO),
-    );
   }
 
   /** The lowest rank goes first. New clients may be welcome visitors, so they come last only if somebody must lose. */
@@ -68,10 +61,10 @@ export class FairShare {
     return flow < 0 ? 0 : usageOf(table, flow, nowMs) / Math.max(1, usageOf(table, cell, nowMs));
   }
 
-  #isHeavy(flow: number, marginRatio = HEAVY_MARGIN_RATIO): boolean {
+  #isHeavy(flow: number): boolean {
     if (flow < 0) return false;
     const { table, cell } = this.#pool;
     const normalShare = normalWorkOf(table, flow) / Math.max(1, normalWorkOf(table, cell));
-    return this.#shareOf(flow) > Math.min(HEAVY_RATIO * normalShare, (1 + normalShare) / 2) + marginRatio;
+    return this.#shareOf(flow) > Math.min(HEAVY_RATIO * normalShare, (1 + normalShare) / 2) + HEAVY_MARGIN_RATIO;
   }
 }

@@ -43,7 +43,7 @@ export abstract class ObservedRequest implements SweptRequest, classes.ClassName
   hasExtension = false;
   protected readonly facts: RequestFacts;
   protected isQueued = false;
-  readonly #isWrite: boolean;
+  protected readonly isWrite: boolean;
   /** The backend whose response head is awaited. */
   #backend: Backend | null = null;
   #attempt: ObservedAttempt | null = null;
@@ -64,8 +64,8 @@ export abstract class ObservedRequest implements SweptRequest, classes.ClassName
     this.pool = pool;
     this.facts = facts;
     const { method } = facts;
-    this.#isWrite = method !== 'GET' && method !== 'HEAD' && method !== 'OPTIONS';
-    classes.nameClass(this, pool.seed ^ Number(this.#isWrite), facts.path);
+    this.isWrite = method !== 'GET' && method !== 'HEAD' && method !== 'OPTIONS';
+    classes.nameClass(this, pool.seed ^ Number(this.isWrite), facts.path);
   }
 
   /** True while the request waits only because its class hangs, which says nothing about the pool. */
@@ -86,18 +86,12 @@ export abstract class ObservedRequest implements SweptRequest, classes.ClassName
   }
 
   protected get kind(): Kind {
-    if (this.#isWrite) return KIND.write;
+    if (this.isWrite) return KIND.write;
     return classes.isQuick(this.pool.table, this.classCell) ? KIND.quick : KIND.read;
   }
 
   protected get share(): FairShare {
     return (this.#share ??= new FairShare(this.pool, this.facts.clientIp, this.facts.host));
-  }
-
-  /** The responses of a flood are no evidence of a backlog, because its requests may merely be expensive. */
-  protected get isFlood(): boolean {
-    // A flood that waits loses most of its share, but is still the same flood.
-    return this.share.isFlood(this.classCell) || (this.waitReason === 'heavy-client' && this.share.isClientHeavy);
   }
 
   /** Infinity if the request has no class, so that it is never late. */
@@ -145,7 +139,7 @@ export abstract class ObservedRequest implements SweptRequest, classes.ClassName
     this.#setQueued(false);
     this.#backend = backend;
     this.#attempt = attempt;
-    this.#kind = this.#isWrite ? KIND.write : isQuick ? KIND.quick : KIND.read;
+    this.#kind = this.isWrite ? KIND.write : isQuick ? KIND.quick : KIND.read;
     // V8 would allocate memory for a fraction.
     this.#sentMs = Math.floor(pool.threadMs);
     this.#isBad = isResumed;
@@ -226,7 +220,8 @@ export abstract class ObservedRequest implements SweptRequest, classes.ClassName
 
   act(): void {
     const backend = this.#backend;
-    if (this.isQueued && this.#hasDeparted) this.#attempt?.drop();
+    // A plain pool would deliver a write whose client has only closed its side.
+    if (this.isQueued && this.#hasDeparted && !this.isWrite) this.#attempt?.drop();
     if (backend === null || !this.#isBad) return;
     if (this.#isUnjudged) this.pool.avoidance.judge(backend, this.#kind, 'slow');
     this.#isUnjudged = false;
@@ -290,7 +285,7 @@ export abstract class ObservedRequest implements SweptRequest, classes.ClassName
   #isStuckInBacklog({ runtime: { record } }: Backend): boolean {
     const { values } = record;
     const isPending = this.#number > (values[CONDITION.servedNumber] as number);
-    return isPending && this.#aheadCount >= limitOf(values) && !this.isFlood;
+    return isPending && this.#aheadCount >= limitOf(values);
   }
 
   /** True if the backend has responded to a later request. An asset says nothing about a request that needs a worker. */
@@ -315,10 +310,7 @@ export abstract class ObservedRequest implements SweptRequest, classes.ClassName
     values[CONDITION.servedNumber] = this.#number;
     if (usualMs === Infinity) return;
     const measurement = { aheadCount: this.#aheadCount, latencyMs, usualMs };
-    const { isFlood } = this;
-    // On a quiet site, a flood can keep the workers busy for long before it delays a visitor.
-    if (isFlood && latencyMs > classes.lateAfterMs(usualMs)) pool.postponeNormal();
-    pool.noteMeasurement(!isFlood && measure(values, measurement), latencyMs);
+    pool.noteMeasurement(measure(values, measurement), latencyMs);
   }
 
   #reviewClass(backend: Backend, latencyMs: number): void {

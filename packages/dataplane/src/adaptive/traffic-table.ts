@@ -20,9 +20,7 @@ export const POOL = {
   timeoutMs: 10,
   /** From this time on, a multiple of the normal usage has lasted, and becomes normal itself. */
   lastingFromMs: 11,
-  /** The latency above which the backlog has grown: Infinity before its first response, and 0 once it has. */
-  grownLatencyMs: 12,
-  latencyMs: 13,
+  latencyMs: 12,
 } as const;
 
 export const CLASS = {
@@ -53,7 +51,7 @@ interface Region {
 
 const after = ({ start, cellsCount, cellLength }: Region): number => start + cellsCount * cellLength;
 
-const POOLS: Region = { start: 0, cellsCount: 4_096, cellLength: 14 };
+const POOLS: Region = { start: 0, cellsCount: 4_096, cellLength: 13 };
 const CLASSES: Region = { start: after(POOLS), cellsCount: 8_192, cellLength: CLASS_LENGTH };
 /** The classes of single backends have a region of their own, so that a large pool does not displace those of the others. */
 const BACKEND_CLASSES: Region = { ...CLASSES, start: after(CLASSES) };

@@ -46,12 +46,11 @@ export const LASTING_MS = 15_000;
 /** A backlog begins only above this multiple of the normal usage, and limits never take the usage below the second. */
 export const SURGE_RATIO = 1.5;
 export const FLOOR_RATIO = 0.8;
-/** The factor by which one response can raise a limit, and by which the latency must rise until a backlog has grown. */
+/** The factor by which one response can raise a limit. */
 export const GROWTH_RATIO = 2;
-/** A flow is heavy if its share of the usage is above this many times its normal share, plus the first margin. With the second, it is a flood. */
+/** A flow is heavy if its share of the usage is above this many times its normal share, plus the margin. */
 export const HEAVY_RATIO = 3;
 export const HEAVY_MARGIN_RATIO = 0.04;
-export const FLOOD_MARGIN_RATIO = 0.2;
 /** A client is known for this long after a response. */
 export const KNOWN_MS = 1_800_000;
 /** A request that has outlasted this many times the timeout of other clients evidently has a longer one. */

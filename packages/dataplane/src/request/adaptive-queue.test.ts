@@ -29,8 +29,8 @@ test.each([
   const { site, blocker } = await fullSite({ clientProtocol, upstream: { protocol, queueTimeoutMs: 100 } });
   const calls: Call[] = [
     { path: '/get' },
-    { path: '/small', method: 'POST', body: 'order' },
-    { path: '/large', method: 'POST', body: 'x'.repeat(300_000) },
+    { path: '/small', method: 'OPTIONS', body: 'order', headers: { 'content-length': '5' } },
+    { path: '/large', method: 'OPTIONS', body: 'x'.repeat(300_000), headers: { 'content-length': '300000' } },
   ];
   const pending = [];
   for (const call of calls) pending.push(await site.enqueue(call));
@@ -78,6 +78,14 @@ test.each<[string, Call]>([
   await site.enqueue({ path: '/hold' });
   site.serve = () => {};
   expect([(await site.open(call)).arrival.path, site.waitingCount]).toEqual([call.path, 1]);
+});
+
+test.each<[string, SiteOptions, Call]>([
+  ['a POST', {}, { method: 'POST', body: 'order' }],
+  ['any request of a pool without learnLimit', { pool: { learnLimit: false } }, {}],
+])('%s passes the limit', async (_name, options, call) => {
+  const { site } = await fullSite(options);
+  expect([(await site.open({ ...call, path: '/hold' })).arrival.isOpen, site.waitingCount]).toEqual([true, 0]);
 });
 
 test('holds no request while the backend responds in time, even if one client has many open requests', async () => {
@@ -206,7 +214,7 @@ test('a retry that must not return to a backend does not wait behind the session
 
 describe.each([
   ['GET', 'GET /raw HTTP/1.1\r\nHost: a\r\n\r\n'],
-  ['POST', 'POST /raw HTTP/1.1\r\nHost: a\r\nContent-Length: 5\r\n\r\norder'],
+  ['a body', 'OPTIONS /raw HTTP/1.1\r\nHost: a\r\nContent-Length: 5\r\n\r\norder'],
 ])('with %s', (_method, text) => {
   async function enqueueRaw(site: AdaptiveSite): Promise<RawPeer> {
     const client = await rawClient(site.proxy.port);
@@ -245,10 +253,24 @@ describe.each([
   });
 });
 
+test('a POST that waits for maxConnections is delivered although its client has closed its side', async () => {
+  const { site, blocker } = await fullSite({ upstream: { maxConnections: 2, queueTimeoutMs: 10_000 } });
+  const client = await rawClient(site.proxy.port);
+  client.send('POST /raw HTTP/1.1\r\nHost: a\r\nContent-Length: 5\r\n\r\norder');
+  await site.queued(1);
+  const [exchange] = [...(site.proxy.pool('app').waiting.queue as PoolQueue).paths()] as [Exchange];
+  site.pass(2_000);
+  client.socket.end();
+  await until('the FIN', () => exchange.client.endedMs < Infinity);
+  site.pass(200);
+  blocker.respond();
+  expect((await site.arrival(2)).path).toBe('/raw');
+});
+
 test('a waiting request whose body comes in parts never reaches a backend if its client closes', async () => {
   const { site, blocker } = await fullSite();
   const client = await rawClient(site.proxy.port);
-  client.send('POST /raw HTTP/1.1\r\nHost: a\r\nContent-Length: 5\r\n\r\nor');
+  client.send('OPTIONS /raw HTTP/1.1\r\nHost: a\r\nContent-Length: 5\r\n\r\nor');
   await site.queued(1);
   const [exchange] = [...(site.proxy.pool('app').waiting.queue as PoolQueue).paths()] as [Exchange];
   client.send('der');
@@ -264,7 +286,7 @@ test('a waiting request whose body comes in parts never reaches a backend if its
 
 test('a waiting request never reaches a backend if its HTTP/2 stream is reset', async () => {
   const { site, blocker } = await fullSite({ clientProtocol: 'h2c' });
-  (await site.enqueue({ method: 'POST', body: 'order' })).leave();
+  (await site.enqueue({ method: 'OPTIONS', body: 'order' })).leave();
   await site.queued(0);
   blocker.respond();
   await site.call({ path: '/last' }).result;
@@ -334,28 +356,4 @@ test('maxConnections replaces a measured limit, and keeps its queue timeout', as
   site.pass(200);
   expect((await result).headers['x-flotilla-error']).toBe('queue-timeout');
   expect(site.proxy.accessLines).toMatchObject([{ queueReason: 'max-connections' }]);
-});
-
-test('limits a flood that has had a quiet site to itself for a minute, once it delays a visitor', async () => {
-  const site = await AdaptiveSite.start({ count: 1 });
-  site.serve = (arrival) => site.render(arrival);
-  for (let index = 0; index < 20; index++) {
-    await site.call({ client: distinct(index) }).result;
-    site.pass(1_000);
-  }
-  site.serve = () => {};
-  const flood = [];
-  for (let index = 0; index < 320; index++) {
-    flood.push(await site.open({ client: '10.9.9.9' }));
-    const oldest = flood.length > 20 ? flood.shift() : undefined;
-    if (oldest === undefined) continue;
-    site.pass(100);
-    site.render(oldest.arrival);
-    await oldest.result;
-  }
-  expect(site.hasBacklog).toBe(false);
-  await site.open({ client: distinct(0) });
-  site.pass(1_000);
-  await site.enqueue({ client: '10.9.9.9' });
-  expect((await site.open({ client: distinct(1) })).arrival.isOpen).toBe(true);
 });

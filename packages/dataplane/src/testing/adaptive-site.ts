@@ -98,7 +98,7 @@ export class AdaptiveSite {
     const options = this.#options;
     const snapshot = fixtureSnapshot(this.#ports, {
       listener: { trustedProxies: ['127.0.0.1/32'], accessLog: { sampleRatio: 1 }, ...options.listener },
-      pool: { adaptive: true, retry: RETRY_RESETS, ...options.pool, ...changes.pool },
+      pool: { adaptive: true, learnLimit: true, retry: RETRY_RESETS, ...options.pool, ...changes.pool },
       upstream: { ...options.upstream, ...changes.upstream },
     });
     const primariesCount = this.#ports.length - (options.backupsCount ?? 0);

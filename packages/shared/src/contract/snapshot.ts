@@ -136,8 +136,10 @@ export interface PoolSpec {
   readonly boundedLoadRatio: number;
   /** Whose requests count as the load of a backend. Absent means `cluster`. */
   readonly loadScope?: 'cluster' | 'node';
-  /** Whether requests avoid backends that serve badly, and wait for a free worker. Absent means false. */
+  /** Whether requests avoid backends that serve badly. Absent means false. */
   readonly adaptive?: boolean;
+  /** Whether reads wait for a free worker. Absent means the value of `reserveWorkers`. */
+  readonly learnLimit?: boolean;
   /** Whether a stuck path is kept from the last workers even while its clients wait. Absent means false. */
   readonly reserveWorkers?: boolean;
   readonly affinity: AffinitySpec | null;

@@ -1,8 +1,8 @@
 /** The fields of an app that a token for apps may set. A field that is not listed needs an admin, so a new one does too. */
 
 const POOL =
-  'algorithm hash boundedLoadRatio loadScope adaptive reserveWorkers affinity health outlier retry slowStartMs failOpen ' +
-  'closeWhenDown drainDeadlineMs upstream discover backends';
+  'algorithm hash boundedLoadRatio loadScope adaptive learnLimit reserveWorkers affinity health outlier retry ' +
+  'slowStartMs failOpen closeWhenDown drainDeadlineMs upstream discover backends';
 const CONDITIONS =
   'host pathPrefix path method header hostRegex pathRegex pathSuffix methods headerRegex query queryRegex ' +
   'queryStringRegex cookie cookieRegex clientIp not';

@@ -31,7 +31,7 @@ export function backendState(health: BackendHealth | undefined, condition?: Clus
 export const CONDITION_EFFECTS: Readonly<Record<ClusterCondition['state'], string>> = {
   avoided: 'It gets only trial requests until it serves well again.',
   overloaded:
-    'It has no free worker. Above the limit of a node, requests wait in its queue, at first only those of heavy users.',
+    'It has no free worker. Above the limit of a node, requests wait in its queue, those of heavy users longest.',
 };
 
 /** Returns the state of a node. Without a quorum, nodes still carry traffic, but none is presented as healthy. */

@@ -213,7 +213,14 @@ export const PoolSchema = closed(
       9,
       Type.Boolean({
         description:
-          'If true, HTTP requests avoid backends that do clearly worse than their peers, and wait in a fair queue while the backends are overloaded. If the checks of most backends time out, those that serve requests stay up. If unset, `settings.adaptive` applies.',
+          'If true, HTTP requests avoid backends that do clearly worse than their peers, and the queue is fair. If the checks of most backends time out, those that serve requests stay up. If unset, `settings.adaptive` applies.',
+      }),
+    ),
+    learnLimit: sparse(
+      11,
+      Type.Boolean({
+        description:
+          'If true, an adaptive pool finds how many requests its backends can take, and further reads wait in its queue. Set it only for servers with a fixed number of workers, because others would complete less. If unset, it is on with `reserveWorkers`.',
       }),
     ),
     reserveWorkers: sparse(
