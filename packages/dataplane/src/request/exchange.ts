@@ -148,7 +148,7 @@ export class Exchange implements RouteQuery {
   attemptStartedMs = 0;
   /** The status that the backend sent, or 0. Filters may give the client another. */
   attemptStatus = 0;
-  /** Null unless the attempt is at a pool with mixed releases. */
+  /** Null unless the attempt is followed for a comparison of releases. */
   trial: ReleaseTrial | null = null;
   /** Why the attempt, or the wait for one, ended early. */
   interruption: { readonly reason: string; readonly phase: OutcomePhase } | null = null;

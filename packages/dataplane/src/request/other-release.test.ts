@@ -129,6 +129,7 @@ describe('in a pool with two releases', () => {
 
   it.each([
     ['/neither.json', {}],
+    ['/files/a.png', { accept: 'application/json' }],
     ['/logout', { 'sec-fetch-dest': 'image' }],
   ])('does not take %s for a static file', async (path, headers) => {
     const { proxy, attemptsCount } = await deploying();
@@ -138,11 +139,11 @@ describe('in a pool with two releases', () => {
 
   it.each<[Options, object]>([
     [{}, { 'b1 POST /old served': 1, 'b2 POST /old refused': 1 }],
-    [{ mixed: [] }, {}],
-  ])('counts kinds only while releases are mixed (%j)', async (options, expected) => {
+    [{ mixed: [] }, { 'b1 POST /old served': 1 }],
+  ])('counts all kinds while releases are mixed, and otherwise a sample (%j)', async (options, expected) => {
     const { proxy } = await deploying({ ...options, newStatus: 403 });
     await sendTwice(proxy, '/old', { method: 'POST' });
-    expect(countsOf(proxy)).toEqual(expected);
+    expect(countsOf(proxy)).toMatchObject(expected);
   });
 
   it.each([

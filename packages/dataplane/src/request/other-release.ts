@@ -30,11 +30,11 @@ export function triesOtherRelease(exchange: Exchange, response: ResponseHead): b
   return other !== null || (!isServed && selector.endDetour());
 }
 
-/** A wiki has pages such as `/Node.js`, which a browser requests as HTML. */
+/** A wiki has pages such as `/Node.js`, which a browser requests as HTML, and an API has names such as `/files/a.png`. */
 function asksForFile({ head, path }: Exchange): boolean {
   if (head.method !== 'GET' && head.method !== 'HEAD') return false;
   if (FILE_DESTINATIONS.has(head.field('sec-fetch-dest') ?? '')) return true;
-  return isFilePath(path) && head.field('accept')?.includes('text/html') !== true;
+  return isFilePath(path) && !/text\/html|application\/json/.test(head.field('accept') ?? '');
 }
 
 /** With strict affinity or connection-based authentication, only one backend may ever see the client. */

@@ -9,7 +9,7 @@ import { ERROR, type HttpError } from '../message/errors.ts';
 import { outcomeOf, outcomeOfStatus } from '../upstream/ending.ts';
 import { recordOutcome } from '../upstream/outcome.ts';
 import type { Exchange } from './exchange.ts';
-import { ReleaseTrial } from './release-trial.ts';
+import { isWorthFollowing, ReleaseTrial } from './release-trial.ts';
 import { isResponseDue, wantsEvents } from './route-counts.ts';
 import { STATE } from './states.ts';
 
@@ -25,9 +25,7 @@ export function beginAttempt(exchange: Exchange): void {
   exchange.attemptBackend = backend;
   // V8 would allocate memory for a fraction.
   exchange.attemptStartedMs = Math.floor(context.timers.nowMs);
-  const { mixedReleases } = context.table();
-  if (mixedReleases.size > 0 && backend !== null && mixedReleases.has(backend.pool))
-    exchange.trial ??= new ReleaseTrial(exchange, backend);
+  if (backend !== null && isWorthFollowing(exchange)) exchange.trial ??= new ReleaseTrial(exchange, backend);
 }
 
 /** Balancing learns of a response at its head, because its body may last for hours. */

@@ -1,4 +1,4 @@
-/** Follows one attempt at a pool with mixed releases, and counts its result by kind, so that the releases can be compared. */
+/** Follows one attempt, and counts its result by kind, so that two releases can be compared. */
 import { isSamePage, type KindResult, type OutcomeName, OUTCOMES, requestKind } from '@flotilla/shared';
 import type { Timer } from '../base/timers.ts';
 import type { ResponseHead } from '../message/head.ts';
@@ -11,6 +11,23 @@ import { isResponseDue, wantsEvents } from './route-counts.ts';
 /** The gap between the two keeps a page that has become slightly slower from counting as hung. */
 const PROMPT_MS = 1_000;
 const HUNG_MS = 3_000;
+
+/** A switch gives the previous release no more requests, so some are sampled at all times: reads, and all others. */
+const READ_PAUSE_MS = 500;
+const OTHER_PAUSE_MS = 100;
+
+/** All attempts are followed while their pool has mixed releases. */
+export function isWorthFollowing({ engine, pool, method, upgradeRequested, attemptStartedMs }: Exchange): boolean {
+  if (pool === null) return false;
+  const { mixedReleases } = engine.context.table();
+  if (mixedReleases.size > 0 && mixedReleases.has(pool.spec.name)) return true;
+  const isRead = method === 'GET' && !upgradeRequested;
+  const { waiting } = pool;
+  if (attemptStartedMs < (isRead ? waiting.nextReadSampleMs : waiting.nextOtherSampleMs)) return false;
+  if (isRead) waiting.nextReadSampleMs = attemptStartedMs + READ_PAUSE_MS;
+  else waiting.nextOtherSampleMs = attemptStartedMs + OTHER_PAUSE_MS;
+  return true;
+}
 
 export class ReleaseTrial {
   readonly #exchange: Exchange;
@@ -51,6 +68,7 @@ export class ReleaseTrial {
     else if (status === 404) this.#count('missing');
     else if (fault === 'client' && phase === 'done') this.#count('refused');
     else if (status === 0 && outcome === 'client-abort') this.#count('abandoned');
+    else if (status > 0 && this.#exchange.upgradeRequested) this.#count('refused');
     else if (status > 0 && status < 400) this.#count(outcome === 'redirect' ? 'redirected' : 'served');
   }
 

@@ -95,7 +95,10 @@ export const PoolOutcomesSchema = object({
           counts: map(integer(), 'Ended attempts by outcome, since the node started. A count falls only at a restart.'),
           releaseCounts: optional(map(integer(), 'Internal: further counts with which releases are compared.')),
           kinds: optional(
-            map(map(integer()), 'Internal: recent results by kind of request, while releases are mixed.'),
+            map(
+              map(integer()),
+              'Internal: recent results by kind of request. They are sampled unless releases are mixed.',
+            ),
           ),
         }),
         'Backends without attempts are omitted.',

@@ -24,7 +24,7 @@ interface MixedPools {
 export type MixedReleases = MixedServers | MixedPools;
 
 /**
- * How an attempt at a pool with mixed releases has ended. Each is counted by its kind, such as `POST /cart`.
+ * How an attempt has ended. It is counted by its kind, such as `POST /cart`: always while releases are mixed, and otherwise as a sample.
  *
  * | result | meaning |
  * |---|---|
@@ -49,7 +49,7 @@ export const KIND_RESULTS = [
 export type KindResult = (typeof KIND_RESULTS)[number];
 
 /**
- * Further counts of such a pool: the static files that a backend has served, and the responses that commands and leaders
+ * Further counts of these attempts: the static files that a backend has served, and the responses that commands and leaders
  * of earlier versions must not hold against it, which are 4xx for static files, and redirects to the same page.
  */
 export type ReleaseCounter = 'servedFiles' | 'excused4xx' | 'excusedRedirects';

@@ -42,6 +42,14 @@ it.each<[string, Extra, Extra, RegExp]>([
   ['refuses every form', every(4, { 'POST /pay refused': 1 }), every(4, { 'POST /pay redirected': 1 }), /^4xx .pay a/],
   ['refuses pages that are requested once each', slugs('refused', 'x'), slugs('served', 'y'), /^4xx a/],
   ['begins to hang later', (tick) => ({ [`GET /promo ${tick < 4 ? 'served' : 'hung'}`]: 1 }), PROMO, /^hanging/],
+  ['never ends a slow form', every(4, { 'POST /pay hung': 1 }), every(4, { 'POST /pay slow': 1 }), /^hanging .pay a/],
+  ['lacks all forms', every(2, { 'POST /pay missing': 1 }), every(4, { 'POST /pay served': 1 }), /^4xx a/],
+  [
+    'fails a few articles',
+    (tick) => (tick % 12 === 1 ? slugs('failed', 'x')(tick) : {}),
+    slugs('served', 'y'),
+    /^errors a/,
+  ],
   ['lacks a frequent page', always({ 'GET /promo missing': 3 }), PROMO, /^4xx .promo a after 20.5 s/],
   ['has lost its uploads', always({ 'GET /uploads/*.png lost': 4 }), IMAGES, /^4xx a/],
 ])('stops a release that %s', (_, own, old, expected) => {
@@ -82,6 +90,15 @@ it('excuses an accepted page, and nothing else', () => {
   const gone = { 'GET /promo failed': 3, 'GET /promo? missing': 3 };
   expect(deploy(always(gone), old, ['https://shop.test/promo']).result).toMatch(/^continue/);
   expect(deploy(always({ ...gone, 'GET /cart missing': 3 }), old, ['/promo']).result).toMatch(/^4xx .cart/);
+});
+
+it('takes an accepted page with an ID for one that is removed, and not for all of its kind', () => {
+  const resultOf = (result: string): string =>
+    deploy(always({ [`GET /items/* ${result}`]: 3 }), always({ 'GET /items/* served': 3 }), ['/items/47']).result;
+  expect([resultOf('missing'), resultOf('failed')]).toEqual([
+    expect.stringMatching(/^continue/),
+    expect.stringMatching(/^errors/),
+  ]);
 });
 
 it('names what was compared, what is gone, and what nobody has requested', () => {

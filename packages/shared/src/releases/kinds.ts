@@ -16,7 +16,7 @@ export const resultsFrom = (count: (result: KindResult) => number): Results =>
   Object.fromEntries(KIND_RESULTS.map((result) => [result, count(result)])) as Results;
 export const NO_RESULTS = resultsFrom(() => 0);
 export const addResults = (a: Results, b: Results): Results => resultsFrom((result) => a[result] + b[result]);
-const countOf = (results: Results): number => Object.values(results).reduce((total, count) => total + count, 0);
+export const countOf = (results: Results): number => Object.values(results).reduce((total, count) => total + count, 0);
 
 export interface History {
   readonly total: Results;
@@ -61,6 +61,7 @@ export const BAD_RESULTS = {
   lost: { accept: '4xx', text: 'were missing', usualRatio: 0.25 },
 } as const;
 type BadResult = keyof typeof BAD_RESULTS;
+const RUN_RESULTS = ['failed', 'hung', 'abandoned', 'refused', 'missing', 'redirected'] as const;
 
 /** The assumed ratio weighs as much as this many requests. */
 const ASSUMED_COUNT = 2;
@@ -103,19 +104,22 @@ export function findDoubts(comparison: Comparison, own?: Histories): Doubt[] {
     if (kind === IMAGES || kind === OTHER_FILES) return own ? [] : lostFiles(comparison, kind, history);
     const isFirst = promptOf(kind, totalIn(comparison.renewed, kind)) === 0;
     if (isFirst !== (own === undefined)) return [];
-    return doubtAbout(comparison, kind, history, isFirst) ?? [];
+    // A kind that has been served late has not only failed. The most frequent result that says something is reported.
+    const { run } = history;
+    const results = run.slow > 0 ? (['hung'] as const) : RUN_RESULTS.toSorted((a, b) => run[b] - run[a]);
+    return results.flatMap((result) => doubtAbout(comparison, { kind, result, isFirst, ...history }) ?? []).slice(0, 1);
   });
 }
 
-function doubtAbout(comparison: Comparison, kind: string, { run, sinceMs }: History, isFirst: boolean): Doubt | null {
+type Suspect = History & Pick<Doubt, 'kind' | 'result'> & { readonly isFirst: boolean };
+
+function doubtAbout(comparison: Comparison, { kind, result, isFirst, run, sinceMs }: Suspect): Doubt | null {
   const { old, renewed, max4xxRatio, nowMs } = comparison;
-  const candidates = (Object.keys(BAD_RESULTS) as BadResult[]).filter((name) => name !== 'lost');
-  const result = run.slow > 0 ? 'hung' : candidates.reduce((a, b) => (run[b] > run[a] ? b : a));
   const [count, before] = [run[result], old.get(kind) ?? NO_HISTORY];
-  const { served, bad } = split(before.total, result);
+  const { served, bad } = split(before.total, result, run.slow > 0);
   // A failure that both releases share, as that of a database, says nothing about either.
   if (served === 0 || before.run[result] >= Math.min(count, TREND_MIN_COUNT)) return null;
-  const site = split(totalIn(old, ALL), result);
+  const site = split(totalIn(old, ALL), result, false);
   const assumed = ASSUMED_COUNT * Math.max(BAD_RESULTS[result].usualRatio, site.bad / (site.bad + site.served));
   let chance = 1;
   for (let at = 0; at < count && chance > CHANCES.certain; at++)
@@ -124,12 +128,14 @@ function doubtAbout(comparison: Comparison, kind: string, { run, sinceMs }: Hist
   const isOwnFault = result === 'failed' || result === 'hung';
   if (isFirst ? chance > CHANCES.possible : !isSure || nowMs - sinceMs < LATEST_MS || !(isOwnFault || kind === ALL))
     return null;
-  const minRatio =
-    BAD_RESULTS[result].accept === '4xx' ? (max4xxRatio ?? (result === 'missing' ? MISSING_RATIO : 0)) : 0;
-  const minCount = kind === ALL ? EVIDENCE_MIN_COUNT : isExact(kind) && result !== 'missing' ? 1 : ERRORS_MIN_COUNT;
+  // No site removes all its forms or WebSockets on purpose.
+  const isRemoval = result === 'missing' && !/^(POST|PUT|PATCH|DELETE|UPGRADE) \*\*$/.test(kind);
+  const minRatio = BAD_RESULTS[result].accept === '4xx' ? (max4xxRatio ?? (isRemoval ? MISSING_RATIO : 0)) : 0;
+  const isNarrow = isOwnFault ? pathOf(kind).startsWith('/') : isExact(kind) && !isRemoval;
+  const minCount = kind === ALL ? EVIDENCE_MIN_COUNT : isNarrow ? 1 : ERRORS_MIN_COUNT;
   const strengthOf = (): Doubt['strength'] => {
     if (count <= minRatio * countOf(totalIn(renewed, ALL))) return null;
-    if (count < minCount) return kind === ALL && count >= TREND_MIN_COUNT ? 'possible' : null;
+    if (count < minCount) return count >= TREND_MIN_COUNT && (kind === ALL || !isRemoval) ? 'possible' : null;
     if (isSure && nowMs - sinceMs >= (kind === ALL && isFirst ? OUTAGE_MS : RISE_MS)) return 'certain';
     if (count > 1 && chance <= CHANCES.likely) return 'likely';
     return result === 'failed' || isCommon(old, kind) ? 'possible' : null;
@@ -137,10 +143,11 @@ function doubtAbout(comparison: Comparison, kind: string, { run, sinceMs }: Hist
   return { kind, result, count, servedCount: served, isSlow: run.slow > 0, strength: strengthOf() };
 }
 
-/** Only a kind that was prompt can be said to hang. */
-function split(total: Results, result: BadResult): Record<'served' | 'bad', number> {
-  const [slow, redirected] = [result === 'hung' ? 0 : total.slow, result === 'redirected' ? 0 : total.redirected];
-  return { served: total.served + slow + redirected, bad: total[result] + total.slow - slow };
+/** If the new release does respond in the end, only a kind that was prompt can be said to hang. */
+function split(total: Results, result: BadResult, isLate: boolean): Record<'served' | 'bad', number> {
+  const slow = isLate ? 0 : Math.max(0, total.slow - (result === 'hung' ? total.hung : 0));
+  const redirected = result === 'redirected' ? 0 : total.redirected;
+  return { served: total.served + slow + redirected, bad: total[result] + (isLate ? total.slow : 0) };
 }
 
 /** A sound release lacks the hashed files of the previous one, but then that lacks some too. A real loss goes one way. */

@@ -9,9 +9,6 @@ import * as kinds from './kinds.ts';
 type Report = PoolOutcomes['nodes'][number]['backends'][number];
 type Numbers = Readonly<Record<string, number>>;
 
-/** Without kinds, this many open requests hang if none ends. */
-const STUCK_MIN_COUNT = 3;
-
 /** What a backend has done between two samples. */
 interface Growth {
   counts: Counts;
@@ -31,10 +28,10 @@ export class PoolTraffic {
   readonly renewed = new Map<string, Renewed>();
   /** Values of `--accept`, including pages. */
   readonly accepted: readonly string[];
-  /** Whether any request has been seen since the first sample. */
+  /** Whether any request has ended since the first sample, or the caller has seen an open one. */
   hasTraffic = false;
   readonly histories: Record<'old' | 'renewed', kinds.Histories> = { old: new Map(), renewed: new Map() };
-  readonly #acceptedPaths: ReadonlySet<string>;
+  readonly #acceptedPaths: readonly string[];
   /** The backends that do not count as old, because they are being deployed or may have a broken release. */
   readonly #excluded = new Set<string>();
   readonly #byNode = new Map<string, ReadonlyMap<string, Report>>();
@@ -48,7 +45,7 @@ export class PoolTraffic {
   constructor(accepted: readonly string[] = []) {
     this.accepted = accepted;
     const pages = accepted.filter((text) => text.includes('/'));
-    this.#acceptedPaths = new Set(pages.map((text) => pathPattern(URL.parse(text, 'http://host')?.pathname ?? text)));
+    this.#acceptedPaths = pages.map((text) => URL.parse(text, 'http://host')?.pathname ?? text);
   }
 
   /** Stops counting for a backend. What it has done so far remains part of the baseline. */
@@ -63,8 +60,8 @@ export class PoolTraffic {
     this.renewed.set(id, { sinceMs: nowMs, kinds: new Map(), total: NO_COUNTS, bins: [] });
   }
 
-  /** `open` has the open requests of each backend. Those that are reported as `pool/backend` count as one, by their pool. */
-  add({ nodes }: PoolOutcomes, open: ReadonlyMap<string, number>, atMs: number): void {
+  /** Backends that are reported as `pool/backend` count as one, by their pool. */
+  add({ nodes }: PoolOutcomes, atMs: number): void {
     const growths = new Map<string, Growth>();
     const growthOf = (id: string) => growths.getOrInsert(id, { counts: NO_COUNTS, kinds: [] });
     for (const { id: node, backends } of nodes.filter(({ error }) => error === null)) {
@@ -80,11 +77,6 @@ export class PoolTraffic {
         this.hasTraffic ||= previous !== undefined && added.kinds.length > 0;
       }
     }
-    for (const [id, count] of open) {
-      this.hasTraffic ||= count > 0;
-      const isStuck = count >= STUCK_MIN_COUNT && growthOf(id).kinds.length === 0 && !this.hasKinds;
-      if (isStuck) growthOf(id).kinds.push([kinds.ALL, { ...kinds.NO_RESULTS, hung: 1 }]);
-    }
     for (const [id, growth] of growths) if (!this.#excluded.has(id)) this.#addOld(id, growth, atMs);
     for (const [id, renewed] of this.renewed) this.#addNew(renewed, growthOf(id), atMs);
   }
@@ -93,14 +85,17 @@ export class PoolTraffic {
     const old = this.#old.getOrInsert(id, { total: NO_COUNTS, bins: [] });
     old.total = sum(old.total, growth.counts);
     old.bins = [...old.bins.filter((bin) => bin.atMs > atMs - RISE_MS), { ...growth.counts, atMs }];
-    const judged = growth.kinds.filter(([kind]) => !this.#acceptedPaths.has(kinds.pathOf(kind)));
+    const judged = growth.kinds.filter(([kind]) => !this.#acceptedPaths.includes(kinds.pathOf(kind)));
     kinds.record(this.histories.old, judged, atMs);
   }
 
   /** What the previous release has never served, such as the odd requests of a bot, is no fault of the new one. */
   #addNew(renewed: Renewed, { counts, kinds: added }: Growth, atMs: number): void {
     const isExcused = ([kind, results]: Growth['kinds'][number]): boolean => {
-      if (this.#acceptedPaths.has(kinds.pathOf(kind))) return true;
+      // A page with an ID cannot be told from the others of its kind, so only its removal is excused.
+      const isRemoved = (path: string) =>
+        pathPattern(path) === kinds.pathOf(kind) && results.missing === kinds.countOf(results);
+      if (this.#acceptedPaths.some((path) => path === kinds.pathOf(kind) || isRemoved(path))) return true;
       const before = kinds.isExact(kind) ? this.histories.old.get(kind) : undefined;
       return before !== undefined && !kinds.hasWorked(before.total) && !kinds.hasWorked(results);
     };
@@ -128,11 +123,6 @@ export class PoolTraffic {
     return this.#avoidances.current.filter(
       ({ backend, reason }) => this.#oldReasons.get(backend)?.has(reason) !== true,
     );
-  }
-
-  /** False for TCP and UDP, and if the nodes are too old to report kinds. */
-  get hasKinds(): boolean {
-    return this.#byNode.values().some((reports) => reports.values().some((report) => report.kinds !== undefined));
   }
 
   get hasOldServers(): boolean {
@@ -194,6 +184,6 @@ function growthBetween(previous: Report | undefined, now: Report): Growth {
   const reported: Growth['kinds'] = now.kinds === undefined ? [[kinds.ALL, all]] : byKind;
   return {
     counts: { requests: all.served + all.redirected + all.refused + all.failed, errors: all.failed },
-    kinds: reported.filter(([, results]) => Object.values(results).some((count) => count > 0)),
+    kinds: reported.filter(([, results]) => kinds.countOf(results) > 0),
   };
 }

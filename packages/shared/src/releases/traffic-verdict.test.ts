@@ -42,7 +42,7 @@ it.each<[string, Load, string]>([
   ['is still avoided on an idle site', () => ({ a: { errors: 1 } }), 'continue after 2 s'],
   ['has visitors who leave', beside(() => ({ ...OK, 'client-abort': 5 })), 'continue after 2 s'],
   ['serves streams that clients end, like the old one', beside(streams, streams), 'continue after 5 s'],
-  ['hangs for clients that soon leave', beside(() => ({ 'client-abort': 10, open: 1 })), 'abandoned a after 3 s'],
+  ['hangs for clients that soon leave', beside(() => ({ 'client-abort': 10 })), 'abandoned a after 3 s'],
   ['hangs for the few clients that it has', beside(() => ({ 'client-abort': 1 })), 'abandoned a after 10 s'],
   [
     'fails the requests between streams',
@@ -54,23 +54,6 @@ it.each<[string, Load, string]>([
   ],
   ['rejects every host', beside(() => ({ 'client-error': 10 })), '4xx a after 3 s'],
   ['redirects every request', beside(() => ({ redirect: 10 })), 'redirects a after 3 s'],
-  [
-    'holds all clients',
-    beside(
-      () => ({ open: 4 }),
-      () => ({ ...OK, open: 4 }),
-    ),
-    'hanging a after 10 s',
-  ],
-  [
-    'has tunnels like the old one',
-    beside(
-      () => ({ ...OK, open: 50 }),
-      () => ({ ...OK, open: 40 }),
-    ),
-    'continue after 2 s',
-  ],
-  ['serves one long download', beside(() => ({ ...OK, open: 1 })), 'continue after 2 s'],
 ])('decides on a release that %s', (_, load, expected) => {
   expect(new Pool().deploy('a', load)).toBe(expected);
 });
@@ -145,11 +128,7 @@ it('ignores a signal that the user has accepted', () => {
 it('counts from zero after a node has restarted, and nothing from before its first report', () => {
   const traffic = new PoolTraffic();
   for (const [at, success] of [1_000, 1_010, 3].entries())
-    traffic.add(
-      { nodes: [{ id: 'n1', error: null, backends: [{ backend: 'a', counts: { success } }] }] },
-      new Map(),
-      at,
-    );
+    traffic.add({ nodes: [{ id: 'n1', error: null, backends: [{ backend: 'a', counts: { success } }] }] }, at);
   expect(traffic.oldTotal.requests).toBe(13);
 });
 

@@ -3,7 +3,7 @@ import type { ClusterCondition } from '../api/index.ts';
 import { awaitsKind, decide, hasOldFailed, inspect, type LastOld, PoolTraffic } from '../releases/index.ts';
 
 export const TICK_MS = 500;
-/** By outcome, or by kind and result as in `GET /cart served`. `open` is a level, and `errors` or `slow` make it avoided. */
+/** By outcome, or by kind and result as in `GET /cart served`. `errors` or `slow` make it avoided. */
 export type Counts = Record<string, number>;
 /** What happens at each backend in one tick. */
 export type Load = (tick: number) => Record<string, Counts>;
@@ -30,16 +30,14 @@ export class SampledPool {
   }
 
   tick(load: ReturnType<Load>): void {
-    const open = new Map<string, number>();
     const conditions = new Map<string, ClusterCondition['nodes']>();
-    for (const [id, { open: openCount = 0, errors, slow, ...ended }] of Object.entries(load)) {
-      open.set(id, openCount);
+    for (const [id, { errors, slow, ...ended }] of Object.entries(load)) {
       if (errors || slow)
         conditions.set(id, [{ node: 'n1', avoided: slow ? 'slow' : 'errors', badAgoMs: 0, limit: null }]);
       for (const [name, count] of Object.entries(ended)) this.#count(id, name, count);
     }
     const backends = structuredClone([...this.#reports.values()]);
-    this.traffic.add({ nodes: [{ id: 'n1', error: null, backends }] }, open, (this.nowMs += TICK_MS));
+    this.traffic.add({ nodes: [{ id: 'n1', error: null, backends }] }, (this.nowMs += TICK_MS));
     this.traffic.addConditions(conditions, this.nowMs);
   }
 

@@ -39,7 +39,7 @@ export class ShiftTraffic {
     const outcomes = await Promise.all(nodes.map((id) => this.#read(id)));
     const nowMs = performance.now();
     this.#dueMs = nowMs + SAMPLE_EVERY_MS;
-    this.#traffic.add({ nodes: outcomes }, new Map(), nowMs);
+    this.#traffic.add({ nodes: outcomes }, nowMs);
     const inspection = { isBeforeLast: true, max4xxRatio: this.#max4xxRatio, nowMs };
     const objections = inspect(this.#traffic, inspection).flatMap(({ accept, strength, text }) =>
       strength === 'slight'

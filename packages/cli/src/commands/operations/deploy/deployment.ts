@@ -129,7 +129,7 @@ export class Deployment {
     for (const name of pools) watch.of(name);
     for (const backend of inventory.backends)
       if (touched.has(addressOf(backend))) watch.of(backend.pool).exclude(backend.id);
-    await watch.start(inventory.of(pool).filter(servers.isServing).length === 1 && touched.size === 0);
+    await watch.sample();
     return servers.inOrder(selected(this.#run, inventory), unfinished, suspects);
   }
 

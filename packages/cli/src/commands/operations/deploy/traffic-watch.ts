@@ -13,7 +13,7 @@ import {
 import { FAILOVER } from '../../../limits.ts';
 import { remark } from '../../../output/index.ts';
 import { pages } from '../../../releases/index.ts';
-import { Deadline, NotYet, poll, waitFor } from '../../../wait.ts';
+import { Deadline, NotYet, waitFor } from '../../../wait.ts';
 import type { DeployContext } from './context.ts';
 import type { Inventory } from './inventory.ts';
 import { type Backend, hasFailed, targetOf } from './servers.ts';
@@ -22,8 +22,6 @@ import { unlessGone } from './turn.ts';
 const POLL_MS = 500;
 const HEALTH_EVERY_MS = 2_000;
 const PROGRESS_EVERY_MS = 3_000;
-/** How long a pool's only server is watched before its deployment, because no other can show what is normal. */
-const ALONE_MS = 2_500;
 /** A release may crash soon after its start, and a small pool would have no old server left by then. */
 const WATCH_DEFAULT_MS = 15_000;
 
@@ -84,10 +82,8 @@ export class TrafficWatch {
         for (const { id } of missing)
           this.#unproven.add(`${id} has not reported all its requests: it is old or was down`);
       const own = backends.filter(({ pool }) => pool === name);
-      // The connections of TCP and UDP may stay open for any time, so they only show that there is traffic.
-      const maxOpen = this.#isHttp(name) ? Infinity : 1;
-      const openCounts = new Map(own.map(({ backend, open = 0 }) => [backend, Math.min(open, maxOpen)]));
-      traffic.add(outcomes, openCounts, performance.now());
+      traffic.add(outcomes, performance.now());
+      traffic.hasTraffic ||= own.some(({ open = 0 }) => open > 0);
       const conditions = own.flatMap(({ backend, condition }) =>
         condition ? [[backend, condition.nodes] as const] : [],
       );
@@ -100,13 +96,6 @@ export class TrafficWatch {
   async attempts({ pool, id }: Backend): Promise<number | null> {
     await this.sample();
     return this.#incomplete.has(pool) ? null : this.of(pool).attempts(id);
-  }
-
-  /** Takes the first sample, and more if the pool has traffic but no second server to compare with. */
-  async start(isAlone: boolean): Promise<void> {
-    await this.sample();
-    if (!isAlone || this.of(this.#context.pool).earlierTotal.requests === 0) return;
-    await poll(() => this.sample(), { until: () => false, everyMs: POLL_MS, deadline: new Deadline(ALONE_MS) });
   }
 
   /** Returns what is already certain to be wrong with the deployed servers. */
