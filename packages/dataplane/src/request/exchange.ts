@@ -3,14 +3,14 @@
  *
  * Any file may read a field, but only the one named above its group may write it. `states.test.ts` checks that.
  */
-import { type HeaderField, isIdentityHeader, type OutcomePhase } from '@flotilla/shared';
+import { type HeaderField, isIdentityHeader, type OutcomeName, type OutcomePhase } from '@flotilla/shared';
 import type { SpanIds } from '../base/context.ts';
 import type { FilterChain } from '../filter/chain.ts';
 import { EditableHeaders } from '../filter/headers.ts';
 import type { RequestView } from '../filter/request.ts';
 import { foldName, isFoldedName } from '../message/field-names.ts';
 import { type Field, NO_FIELDS } from '../message/field.ts';
-import type { RequestHead } from '../message/head.ts';
+import type { RequestHead, ResponseHead } from '../message/head.ts';
 import { withoutFields } from '../message/select-fields.ts';
 import type { RouteQuery } from '../routing/readings.ts';
 import type { Backend, ListenerTable, Pool, RouteTable } from '../routing/table.ts';
@@ -20,8 +20,13 @@ import type { CacheHooks } from './cache-hooks.ts';
 import type { Dedicated } from './client-history.ts';
 import type { ClientSide } from './client.ts';
 import type { HttpEngine } from './engine.ts';
-import type { ReleaseTrial } from './release-trial.ts';
 import { isLegal, STATE, type State, STATE_NAMES } from './states.ts';
+
+/** Counts an attempt by its kind. See `release-trial.ts`. */
+export interface Trial {
+  responded(head: ResponseHead, file: 'served' | 'missing' | null): void;
+  end(outcome: OutcomeName | null): void;
+}
 
 const CLIENT_CERTIFICATE = 'x-forwarded-client-cert';
 /** In a list of schemes, the first is the client's. Traefik reports WebSockets as `wss`. */
@@ -149,7 +154,7 @@ export class Exchange implements RouteQuery {
   /** The status that the backend sent, or 0. Filters may give the client another. */
   attemptStatus = 0;
   /** Null unless the attempt is followed for a comparison of releases. */
-  trial: ReleaseTrial | null = null;
+  trial: Trial | null = null;
   /** Why the attempt, or the wait for one, ended early. */
   interruption: { readonly reason: string; readonly phase: OutcomePhase } | null = null;
 

@@ -5,7 +5,7 @@ import type { ResponseHead } from '../message/head.ts';
 import type { BackendStats } from '../metrics/backend-stats.ts';
 import { KindCounts } from '../metrics/kind-counts.ts';
 import type { Backend } from '../routing/table.ts';
-import type { Exchange } from './exchange.ts';
+import type { Exchange, Trial } from './exchange.ts';
 import { isResponseDue, wantsEvents } from './route-counts.ts';
 
 /** The gap between the two keeps a page that has become slightly slower from counting as hung. */
@@ -29,7 +29,7 @@ export function isWorthFollowing({ engine, pool, method, upgradeRequested, attem
   return true;
 }
 
-export class ReleaseTrial {
+export class ReleaseTrial implements Trial {
   readonly #exchange: Exchange;
   readonly #backend: Backend;
   readonly #timer: Timer;

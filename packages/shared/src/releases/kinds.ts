@@ -14,8 +14,8 @@ const KINDS_MAX_COUNT = 1_000;
 export type Results = Readonly<Record<KindResult, number>>;
 export const resultsFrom = (count: (result: KindResult) => number): Results =>
   Object.fromEntries(KIND_RESULTS.map((result) => [result, count(result)])) as Results;
-export const NO_RESULTS = resultsFrom(() => 0);
-export const addResults = (a: Results, b: Results): Results => resultsFrom((result) => a[result] + b[result]);
+const NO_RESULTS = resultsFrom(() => 0);
+const addResults = (a: Results, b: Results): Results => resultsFrom((result) => a[result] + b[result]);
 export const countOf = (results: Results): number => Object.values(results).reduce((total, count) => total + count, 0);
 
 export interface History {
