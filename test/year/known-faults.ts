@@ -1,8 +1,4 @@
 /** The faults of the product that are known and not yet repaired. They are counted, but do not fail a run. */
 import type { Violation } from './rules.ts';
 
-export const KNOWN_FAULTS: Readonly<Record<string, (violation: Violation) => boolean>> = {
-  // ---- pools ----
-  'a pool drops servers that work if DNS returns only some of them': (it) =>
-    it.app?.features.discovery === 'some' && /logged out.* from another server/.test(it.text),
-};
+export const KNOWN_FAULTS: Readonly<Record<string, (violation: Violation) => boolean>> = {};

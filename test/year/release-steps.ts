@@ -8,8 +8,8 @@ import { Broken, type Site, succeeded } from './site.ts';
 
 /** A rollout that has harmed this many requests before its last step has had the evidence to stop. */
 const HARMED_MIN_COUNT = 4;
-/** A name may keep an address that it has dropped for this long. */
-const DISCOVERY_MS = 3_000 * DNS_TTL_SECONDS;
+/** A name may keep an address that it has dropped for this long: the default `removeAfterMs`, and the lookups around it. */
+const DISCOVERY_MS = 30_000 + 3_000 * DNS_TTL_SECONDS;
 const DRAIN_MS = 15_000;
 
 const nextRelease = (site: Site): string => `r${site.intents.length + 1}`;

@@ -34,6 +34,8 @@ export interface NameRecords {
 
 export class NameServer {
   readonly port: number;
+  /** The server's address, as written in a configuration. */
+  readonly address: string;
   /** `silent` ignores queries, and `fails` responds with SERVFAIL. */
   mode: 'answers' | 'silent' | 'fails' = 'answers';
   /** The maximum number of records per answer. Successive answers rotate through all records. */
@@ -50,6 +52,7 @@ export class NameServer {
     this.#udp = udp;
     this.#tcp = tcp;
     this.port = (tcp.address() as AddressInfo).port;
+    this.address = `${udp.address().address}:${this.port}`;
     udp.on('message', (query, from) => {
       const answer = this.#answer(query);
       if (answer === null) return;
@@ -58,18 +61,13 @@ export class NameServer {
     tcp.on('connection', (socket) => this.#serveTcp(socket));
   }
 
-  static async start(port?: number): Promise<NameServer> {
+  static async start(port?: number, host = '127.0.0.1'): Promise<NameServer> {
     // A port that the kernel chooses for TCP may be in use for UDP.
-    const tcp = createServer().listen(port ?? (await freePorts(1))[0], '127.0.0.1');
+    const tcp = createServer().listen(port ?? (await freePorts(1))[0], host);
     await once(tcp, 'listening');
-    const udp = createSocket('udp4').bind((tcp.address() as AddressInfo).port, '127.0.0.1');
+    const udp = createSocket('udp4').bind((tcp.address() as AddressInfo).port, host);
     await once(udp, 'listening');
     return new NameServer(udp, tcp);
-  }
-
-  /** The server's address, as written in a configuration. */
-  get address(): string {
-    return `127.0.0.1:${this.port}`;
   }
 
   /** Sets the records of a name. Null removes the name. */

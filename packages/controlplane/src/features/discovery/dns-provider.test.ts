@@ -5,18 +5,31 @@ import { sampleDocument, TestLog } from '../../state-machine/testing/log.ts';
 import { DnsProvider } from './dns-provider.ts';
 import { LOOKUP_OVERDUE_MS } from './limits.ts';
 
+const SOURCE = 'address pods.test 80 auto';
+
 /** Starts a name server, and a provider whose pool has already discovered one backend. */
-async function setUp(options: object = {}) {
-  const server = await NameServer.start();
+async function setUp(options: object = {}, host?: string) {
+  const server = await NameServer.start(undefined, host);
   onTestFinished(() => server.close());
   const log = new TestLog();
   log.join('n1');
   const discover = { name: 'pods.test', port: 80, servers: [server.address], ...options };
   log.run({ type: 'config.replace', document: sampleDocument(0, { discover }) });
   const items = [{ address: '198.18.0.2:80', priority: 0, weight: 0 }];
-  log.run({ type: 'discovery.put', pool: 'api', source: 'address pods.test 80 auto', items, fault: '' });
+  log.run({ type: 'discovery.put', pool: 'api', source: SOURCE, items, fault: '' });
   return { server, log, items, provider: new DnsProvider(log) };
 }
+
+it('goes on with the absence of subsets that a previous leader has stored', async () => {
+  const { server, log, items, provider } = await setUp();
+  log.run({ type: 'discovery.put', pool: 'api', source: SOURCE, items, fault: '', absenceMs: 60_000 });
+  server.set('pods.test', { a: ['198.18.0.3'] });
+  for await (const update of provider.watch(new AbortController().signal)) {
+    if (update.type !== 'changed') continue;
+    expect(update.resources).toMatchObject([{ absenceMs: 60_000 }]);
+    break;
+  }
+});
 
 it('polls a missing address at refreshMinMs despite a long TTL, and reports an overdue lookup', async () => {
   const { server, items, provider } = await setUp({ refreshMaxMs: 3_600_000 });
@@ -45,7 +58,7 @@ it.each([
     if (results.push(...update.resources) === 2) break;
     server.set('pods.test', { a: addresses, ttlS: 600 });
     log.observe('n1', false, 'api/198-18-0-2-80');
-    setImmediate(() => provider.poll(performance.now() + 1_000));
+    setImmediate(() => provider.noteFailure({ pool: 'api', id: '198-18-0-2-80', isRefused: false }));
   }
   expect(results).toMatchObject([{ items }, { items: remaining }]);
 });
@@ -65,3 +78,31 @@ it.each([
   }
   expect(results).toMatchObject([{ items }, { items: left }]);
 });
+
+it.runIf(process.platform === 'linux').each([
+  ['another container', ['198.18.0.3'], [{ address: '198.18.0.3:80' }]],
+  ['no container', [], []],
+])('drops a container that has not failed as soon as Docker lists %s', async (_name, addresses, remaining) => {
+  const { server, items, provider } = await setUp({ refreshMinMs: 600_000, refreshMaxMs: 600_000 }, '127.0.0.11');
+  server.set('pods.test', { a: ['198.18.0.2'], ttlS: 600 });
+  const results: object[] = [];
+  for await (const update of provider.watch(new AbortController().signal)) {
+    if (update.type !== 'changed') continue;
+    if (results.push(...update.resources) === 2) break;
+    server.set('pods.test', { a: addresses, ttlS: 600 });
+  }
+  expect(results).toMatchObject([{ items }, { items: remaining }]);
+});
+
+it.runIf(process.platform === 'linux')(
+  'keeps an address that is omitted from a name that Docker forwards',
+  async () => {
+    const { server, items, provider } = await setUp({}, '127.0.0.11');
+    server.set('pods.test', { a: ['198.18.0.3'], ttlS: 60 });
+    for await (const update of provider.watch(new AbortController().signal)) {
+      if (update.type !== 'changed') continue;
+      expect(update.resources).toMatchObject([{ items: [...items, { address: '198.18.0.3:80' }] }]);
+      break;
+    }
+  },
+);

@@ -8,7 +8,7 @@ import type { ClusterHost } from '../../host/cluster-host.ts';
 import { backendKey, type PoolRow, TEXT_MAX_CHARS } from '../../state-machine/index.ts';
 import { readDiscover } from '../configuration/state/index.ts';
 import type { Provider, Update } from '../providers/index.ts';
-import { type DnsResult, presentItems } from './dns-store.ts';
+import { type DnsResult, storedResult } from './dns-store.ts';
 import type { FailureReport } from './failure-reports.ts';
 import { KnownBackends } from './known-backends.ts';
 import {
@@ -16,10 +16,10 @@ import {
   LOOKUP_OVERDUE_MS,
   LOOKUPS_CONCURRENT_MAX,
   NAME_ERROR_AFTER_MS,
-  RECHECK_MS,
+  DOCKER_LOOKUP_PAUSE_MS,
 } from './limits.ts';
 import { type Answer, lookUp, NoAddressesError } from './lookup.ts';
-import { failingAddresses, isReusable } from './reuse.ts';
+import { failingAddresses, isReusable, isUp } from './reuse.ts';
 import { discoverySource, hasDiscovered } from './state/discovery.ts';
 
 /** The lookup state of one pool. It is discarded when the term or the pool's DNS query changes. */
@@ -32,9 +32,8 @@ interface TrackedPool {
   discover: DiscoverConfig;
   dueMs: number;
   isBusy: boolean;
-  /** The failing health checks as text, now and at the start of the last lookup. A difference causes another lookup. */
-  health: string;
-  lookedUpHealth: string;
+  /** True if the last addresses were those of Docker's containers. */
+  isDocker?: boolean;
   /** The addresses that have failed since the last lookup began, and whether each has refused a connection. */
   readonly failed: Map<string, boolean>;
   /** When such failures have last caused a lookup. */
@@ -53,7 +52,6 @@ export class DnsProvider implements Provider<DnsResult> {
   /** The configuration revision at which the pools were last scanned for DNS discovery. */
   #revision = -1;
   #poolsDigest = '';
-  #healthReadMs = -Infinity;
   #signal = AbortSignal.abort();
 
   constructor(host: Pick<ClusterHost, 'state'>) {
@@ -86,7 +84,6 @@ export class DnsProvider implements Provider<DnsResult> {
       this.#poolsDigest = digest;
     }
     this.#revision = state.meta.revision;
-    this.#readHealth(nowMs);
     for (const tracked of this.#tracked.values()) {
       if (tracked.failed.size > 0 && !tracked.isBusy && nowMs - tracked.hurriedMs >= FAILURE_LOOKUP_PAUSE_MS) {
         tracked.hurriedMs = nowMs;
@@ -100,7 +97,7 @@ export class DnsProvider implements Provider<DnsResult> {
     this.#startNext();
   }
 
-  /** Takes a single failed connection or check of any node. */
+  /** Takes a single failed connection or check of any node. The backend may have lost its address, so a lookup follows. */
   noteFailure({ pool, id, isRefused }: FailureReport): void {
     const tracked = this.#tracked.get(pool);
     const address = this.#host.state.backends.get(backendKey(pool, id))?.config.address;
@@ -108,18 +105,6 @@ export class DnsProvider implements Provider<DnsResult> {
     const isFirst = tracked.failed.size === 0;
     tracked.failed.set(address, isRefused || tracked.failed.get(address) === true);
     if (isFirst) this.poll();
-  }
-
-  /** A backend that fails or returns may have lost its address, so each change of a node's check makes a lookup due. */
-  #readHealth(nowMs: number): void {
-    if (nowMs - this.#healthReadMs < RECHECK_MS) return;
-    this.#healthReadMs = nowMs;
-    for (const tracked of this.#tracked.values()) {
-      const failing = failingAddresses(this.#host.state, tracked.pool);
-      for (const [address, { isDown }] of failing) tracked.known.noteFailed(address, { isDown });
-      tracked.health = failing.size === 0 ? '' : JSON.stringify([...failing]);
-      if (tracked.health !== tracked.lookedUpHealth) tracked.dueMs = Math.min(tracked.dueMs, nowMs);
-    }
   }
 
   #track(row: PoolRow, nowMs: number): void {
@@ -136,9 +121,10 @@ export class DnsProvider implements Provider<DnsResult> {
       Object.assign(previous, { row, discover, dueMs: Math.min(previous.dueMs, nowMs) });
       return;
     }
-    const known = new KnownBackends(presentItems(this.#host.state, name, source));
+    const { items, absenceMs } = storedResult(this.#host.state, name, source);
+    const known = new KnownBackends(items, absenceMs, (address) => isUp(this.#host.state, name, address));
     const fresh = { pool: name, source, known, row, discover, dueMs: nowMs, isBusy: false, failingSinceMs: null };
-    this.#tracked.set(name, { ...fresh, health: '', lookedUpHealth: '', failed: new Map(), hurriedMs: -Infinity });
+    this.#tracked.set(name, { ...fresh, failed: new Map(), hurriedMs: -Infinity });
   }
 
   #forget(pool: string): void {
@@ -162,32 +148,32 @@ export class DnsProvider implements Provider<DnsResult> {
   }
 
   async #refresh(tracked: TrackedPool): Promise<void> {
-    const { pool, discover, row } = tracked;
-    tracked.lookedUpHealth = tracked.health;
-    for (const [address, isRefused] of tracked.failed) if (isRefused) tracked.known.noteFailed(address, { isRefused });
+    const { pool, discover, row, known } = tracked;
+    for (const [address, isRefused] of tracked.failed) if (isRefused) known.noteRefused(address, performance.now());
     tracked.failed.clear();
     const answer = await lookUp(discover).catch((error: unknown) => error as Error);
     // Discard the result if the term or the pool has changed. The pool is then looked up again.
     if (this.#tracked.get(pool) !== tracked || tracked.row !== row) return;
+    const failing = failingAddresses(this.#host.state, pool);
+    for (const [address, isDown] of failing) known.noteFailedCheck(address, isDown);
     if (answer instanceof Error) this.#reportFailure(tracked, answer);
     else this.#reportAnswer(tracked, answer);
-    const { known } = tracked;
     const hasAnswer = !(answer instanceof Error);
     const isTrusted =
-      hasAnswer &&
-      !known.hasMissing &&
-      tracked.health === '' &&
-      !answer.items.some(({ address }) => isReusable(address));
+      hasAnswer && !known.hasMissing && failing.size === 0 && !answer.items.some(({ address }) => isReusable(address));
     const pauseMs = Math.min(Math.max(isTrusted ? answer.ttlMs : 0, discover.refreshMinMs), discover.refreshMaxMs);
-    const isUrgent = hasAnswer && answer.problem === '' && known.hasDoubts;
-    tracked.dueMs = performance.now() + (isUrgent ? Math.min(RECHECK_MS, pauseMs) : pauseMs);
+    // Docker can pass an address on within a second, in which no connection may fail. Its server is on this machine.
+    const isUrgent = hasAnswer && answer.isDocker === true;
+    tracked.dueMs = performance.now() + (isUrgent ? DOCKER_LOOKUP_PAUSE_MS : pauseMs);
     // The next regular poll may be a second away.
-    if (isUrgent) setTimeout(() => this.poll(), RECHECK_MS + 1).unref();
+    if (isUrgent) setTimeout(() => this.poll(), DOCKER_LOOKUP_PAUSE_MS + 1).unref();
   }
 
   #reportAnswer(tracked: TrackedPool, answer: Answer): void {
     const { name, maxBackends } = tracked.discover;
-    const { items, ignoredCount } = tracked.known.applyAnswer(answer, performance.now(), tracked.discover);
+    if (answer.items.length > 0) tracked.isDocker = answer.isDocker === true;
+    const limits = { maxBackends, removeAfterMs: tracked.isDocker ? 0 : tracked.discover.removeAfterMs };
+    const { items, ignoredCount } = tracked.known.applyAnswer(answer, performance.now(), limits);
     const errors: string[] = [];
     if (answer.problem === '') tracked.failingSinceMs = null;
     else if (this.#noteLookupFailure(tracked)) errors.push(`${name} resolves only in part: ${answer.problem}`);
@@ -199,7 +185,7 @@ export class DnsProvider implements Provider<DnsResult> {
   #reportFailure(tracked: TrackedPool, error: Error): void {
     const { pool, source, known } = tracked;
     const { state } = this.#host;
-    if (error instanceof NoAddressesError) known.dropFailed();
+    if (error instanceof NoAddressesError) known.dropUnlisted(tracked.isDocker === true);
     else known.dropStopped();
     // The backends of a previous name stay until the new one resolves.
     const isChanged = state.discoveries.get(pool)?.source === source && !hasDiscovered(state, pool, known.items);
@@ -227,9 +213,10 @@ export class DnsProvider implements Provider<DnsResult> {
     return !isUpToDate || nowMs - tracked.failingSinceMs >= NAME_ERROR_AFTER_MS;
   }
 
-  #report({ pool, source }: TrackedPool, items: DnsResult['items'], text: string): void {
+  #report({ pool, source, known }: TrackedPool, items: DnsResult['items'], text: string): void {
     const error = text.slice(0, TEXT_MAX_CHARS);
-    this.#emit({ type: 'changed', resources: [{ kind: 'endpoints', name: pool, source, items, error }], removed: [] });
+    const result = { kind: 'endpoints', name: pool, source, items, absenceMs: known.absenceMs, error } as const;
+    this.#emit({ type: 'changed', resources: [result], removed: [] });
   }
 
   #emit(update: Update<DnsResult>): void {

@@ -1,8 +1,8 @@
 /** Stores the results of the DNS provider with `discovery.put`, which clusters below feature level 5 also understand. */
-import { errorText } from '@flotilla/shared';
+import { errorText, LEVEL_OF } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../../host/cluster-host.ts';
-import { backendKey, commandLevel, type ReadonlyState } from '../../state-machine/index.ts';
+import { backendKey, clusterLevel, commandLevel, type ReadonlyState } from '../../state-machine/index.ts';
 import { readDiscover } from '../configuration/state/index.ts';
 import type { Batch, ResourceStore } from '../providers/index.ts';
 import { NAME_ERROR_AFTER_MS } from './limits.ts';
@@ -17,17 +17,18 @@ export interface DnsResult {
   readonly source: string;
   /** Null if the lookup has failed, in which case the backends stay. */
   readonly items: readonly DiscoveredItem[] | null;
+  readonly absenceMs: number;
   readonly error: string;
 }
 
 export class DnsStore implements ResourceStore<DnsResult> {
   readonly level = commandLevel('discovery.put');
-  readonly #host: ClusterHost;
+  readonly #host: Pick<ClusterHost, 'state' | 'proposeAsLeader'>;
   readonly #log: Logger;
   /** By pool, since when the state machine has been rejecting its backends. */
   readonly #rejectedSinceMs = new Map<string, number>();
 
-  constructor(host: ClusterHost, log: Logger) {
+  constructor(host: Pick<ClusterHost, 'state' | 'proposeAsLeader'>, log: Logger) {
     this.#host = host;
     this.#log = log;
   }
@@ -60,7 +61,15 @@ export class DnsStore implements ResourceStore<DnsResult> {
     const discover = pool === undefined ? null : readDiscover(pool);
     if (discover === null || discoverySource(discover) !== source) return false;
     const row = state.discoveries.get(name);
-    return row?.fault !== error || (items !== null && (row.source !== source || !hasDiscovered(state, name, items)));
+    if (row?.fault !== error) return true;
+    if (items === null) return false;
+    return (
+      row.source !== source || row.absenceMs !== this.#absence(result).absenceMs || !hasDiscovered(state, name, items)
+    );
+  }
+
+  #absence({ absenceMs }: DnsResult): { absenceMs?: number } {
+    return absenceMs > 0 && clusterLevel(this.#host.state) >= LEVEL_OF.discoveredSubsets ? { absenceMs } : {};
   }
 
   async #putBackends(result: DnsResult): Promise<void> {
@@ -69,7 +78,7 @@ export class DnsStore implements ResourceStore<DnsResult> {
     const isSame = hasDiscovered(this.#host.state, pool, items);
     const isNewFault = fault !== '' && fault !== this.#host.state.discoveries.get(pool)?.fault;
     try {
-      await this.#host.proposeAsLeader({ type: 'discovery.put', pool, source, items, fault });
+      await this.#host.proposeAsLeader({ type: 'discovery.put', pool, source, items, fault, ...this.#absence(result) });
     } catch (error) {
       // A rejection usually means that the cluster-wide backend limit is exceeded. A retry will not fix it, so report it.
       const { code } = error as { code?: string };
@@ -95,13 +104,14 @@ export class DnsStore implements ResourceStore<DnsResult> {
   }
 }
 
-/** Returns the pool's stored backends, or an empty list if they came from a different DNS query. */
-export function presentItems(state: ReadonlyState, pool: string, source: string): DiscoveredItem[] {
+/** Returns what is stored for the pool, unless it came from a different DNS query. */
+export function storedResult(state: ReadonlyState, pool: string, source: string) {
   const row = state.discoveries.get(pool);
-  if (row?.source !== source) return [];
-  return row.backends.flatMap((id) => {
+  if (row?.source !== source) return { items: [], absenceMs: 0 };
+  const items = row.backends.flatMap((id) => {
     const { config, discovered } = state.backends.get(backendKey(pool, id)) ?? {};
     if (config === undefined || discovered === undefined) return [];
     return [{ address: config.address, priority: discovered.priority, weight: discovered.weight }];
   });
+  return { items, absenceMs: row.absenceMs ?? 0 };
 }

@@ -1,7 +1,9 @@
 /** Tests which addresses are added, kept and removed over a series of DNS answers. */
+import { isDeepStrictEqual } from 'node:util';
+import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { KnownBackends } from './known-backends.ts';
-import { MISSED_ANSWERS_MIN, ABSENCE_GRACE_MAX_MS } from './limits.ts';
+import { ABSENCE_GRACE_MAX_MS } from './limits.ts';
 import type { Unresolved } from './lookup.ts';
 
 const LIMITS = { removeAfterMs: 30_000, maxBackends: 100 };
@@ -11,6 +13,8 @@ const answerOf = (...items: ReturnType<typeof item>[]) => ({
   items: items.map((each) => ({ ...each, target: `host of ${each.address}` })),
   unresolved: [],
 });
+const knownOf = (present: readonly ReturnType<typeof item>[], isUp = (_address: string) => true) =>
+  new KnownBackends(present, 0, isUp);
 const failed = (last: number) =>
   ({ name: `host of ${item(last).address}`, port: 80, priority: 0, weight: 0, family: 'ipv4' }) as const;
 
@@ -19,7 +23,7 @@ const failed = (last: number) =>
  * addresses.
  */
 function tracker(limits: Partial<typeof LIMITS> = {}, present: readonly number[] = []) {
-  const backends = new KnownBackends(present.map((last) => item(last)));
+  const backends = knownOf(present.map((last) => item(last)));
   let nowMs = 0;
   return (everyMs: number, numbers: readonly number[], unresolved: readonly Unresolved[] = []): number[] => {
     nowMs += everyMs;
@@ -30,13 +34,12 @@ function tracker(limits: Partial<typeof LIMITS> = {}, present: readonly number[]
   };
 }
 
-it('adds an address immediately, and removes it once it has been missing from several answers for long enough', () => {
+it('adds an address immediately, and removes it once it has been missing for long enough', () => {
   const apply = tracker({}, [1, 2]);
   expect(apply(0, [2, 3])).toEqual([1, 2, 3]);
   expect(apply(29_999, [2, 3])).toEqual([1, 2, 3]);
   expect(apply(1, [2, 3])).toEqual([2, 3]);
-  // The address has been missing for long enough, but from too few answers.
-  expect(apply(100_000, [2])).toEqual([2, 3]);
+  // The time counts from the first answer that lacks it.
   expect(apply(100_000, [2])).toEqual([2, 3]);
   expect(apply(100_000, [2])).toEqual([2]);
 });
@@ -78,14 +81,14 @@ it.each([
 });
 
 it('replaces a backup of a full pool with a preferred record', () => {
-  const backends = new KnownBackends([item(1, 20), item(2, 20)]);
+  const backends = knownOf([item(1, 20), item(2, 20)]);
   const answer = answerOf(item(1, 20), item(2, 20), item(3, 10));
   expect(backends.applyAnswer(answer, 0, { ...LIMITS, maxBackends: 2 }).items).toEqual([item(1, 20), item(3, 10)]);
   expect(backends.applyAnswer(answer, 1, { ...LIMITS, maxBackends: 1 }).items).toEqual([item(3, 10)]);
 });
 
 it('gives an address the lowest priority of its records, also while its target fails', () => {
-  const backends = new KnownBackends([]);
+  const backends = knownOf([]);
   expect(backends.applyAnswer(answerOf(item(1, 20), item(1, 10), item(1, 30)), 0, LIMITS).items).toEqual([item(1, 10)]);
   const unresolved = [{ ...failed(1), priority: 30 }];
   expect(backends.applyAnswer({ items: [], unresolved }, 1, LIMITS).items).toEqual([item(1, 30)]);
@@ -109,11 +112,10 @@ it('keeps all addresses if the server returns a random subset in each answer', (
   const rest = all.slice(1);
   for (let atMs = 0; atMs <= ABSENCE_GRACE_MAX_MS; atMs += 5_000) apply(5_000, rest);
   expect(apply(5_000, rest)).toEqual(before.filter((octet) => octet !== 1));
-  expect(MISSED_ANSWERS_MIN).toBeGreaterThan(1);
 });
 
 it('prefers existing backends at maxBackends, and adds backups last', () => {
-  const backends = new KnownBackends([item(9)]);
+  const backends = knownOf([item(9)]);
   const answer = answerOf(item(1, 5), item(2), item(3), item(9));
   const limits = { removeAfterMs: 0, maxBackends: 3 };
   expect(backends.applyAnswer(answer, 0, limits)).toEqual({ items: [item(9), item(2), item(3)], ignoredCount: 1 });
@@ -146,39 +148,95 @@ it('stops removing addresses once a cache that repeats each subset has brought o
 
 const privateItem = (last: number) => ({ address: `172.18.0.${last}:80`, priority: 0, weight: 0 });
 
-it.each([
-  [30_000, [2, 2, 1]],
-  [45_000, [2, 2, 2]],
-])('with removeAfterMs %i, keeps this many private addresses in three quick answers: %j', (removeAfterMs, counts) => {
-  const backends = new KnownBackends([privateItem(1), privateItem(2)]);
-  const apply = (nowMs: number) => backends.applyAnswer(answerOf(privateItem(1)), nowMs, { ...LIMITS, removeAfterMs });
-  expect([0, 250, 500].map((nowMs) => apply(nowMs).items.length)).toEqual(counts);
-  expect(backends.hasDoubts).toBe(false);
+it('keeps omitted addresses until half of the listed ones are up', () => {
+  const up = new Set<string>();
+  const backends = knownOf([privateItem(1)], (address) => up.has(address));
+  const listed = [2, 3, 4].map(privateItem);
+  const apply = (nowMs: number) => backends.applyAnswer(answerOf(...listed), nowMs, LIMITS).items;
+  apply(0);
+  for (const [at, { address }] of listed.slice(0, 2).entries()) {
+    expect(apply((at + 1) * 600_000)).toContainEqual(privateItem(1));
+    up.add(address);
+  }
+  expect(apply(1_200_001)).toEqual(listed);
 });
 
-it('removes an address that has failed with the first answer that lacks it, unless one has confirmed it', () => {
-  const backends = new KnownBackends([item(1), item(2), item(3)]);
-  for (const last of [2, 3]) backends.noteFailed(item(last).address, { isRefused: true });
-  expect(backends.applyAnswer(answerOf(item(1), item(2)), 0, LIMITS).items).toEqual([item(1), item(2)]);
-  expect(backends.applyAnswer(answerOf(item(1)), 1, LIMITS).items).toEqual([item(1), item(2)]);
+it('keeps omitted addresses in a pool without checks while the listed one refuses connections', () => {
+  const backends = knownOf([item(1)]);
+  const apply = (nowMs: number) => backends.applyAnswer(answerOf(item(2)), nowMs, LIMITS).items;
+  apply(0);
+  backends.noteRefused(item(2).address, 59_000);
+  expect(apply(60_000)).toEqual([item(1), item(2)]);
+  expect(apply(89_000)).toEqual([item(2)]);
+});
+
+it('removes an omitted address at once if it has stopped lately, even if a cache has listed it since', () => {
+  const backends = knownOf([1, 2, 3, 4].map(privateItem), (address) => address !== privateItem(4).address);
+  backends.noteRefused(privateItem(2).address, 0);
+  // The fourth server is still starting.
+  for (const last of [3, 4]) backends.noteRefused(privateItem(last).address, 20_000);
+  backends.applyAnswer(answerOf(...[1, 2, 3, 4].map(privateItem)), 25_000, LIMITS);
+  expect(backends.applyAnswer(answerOf(privateItem(1)), 30_000, LIMITS).items).toEqual([1, 2, 4].map(privateItem));
 });
 
 it('does not take addresses that alternate between servers that have stopped for subsets', () => {
-  const backends = new KnownBackends([privateItem(1), privateItem(2)]);
-  const apply = (nowMs: number, ...lasts: number[]) =>
-    backends.applyAnswer(answerOf(...lasts.map(privateItem)), nowMs, LIMITS).items;
-  backends.noteFailed(privateItem(2).address, { isRefused: true });
-  apply(0, 1, 3);
-  backends.noteFailed(privateItem(3).address, { isRefused: true });
-  apply(9_000, 1, 2);
-  expect([18_000, 18_250, 18_500].map((nowMs) => apply(nowMs, 1).length)).toEqual([2, 2, 1]);
+  const backends = knownOf([privateItem(1), privateItem(2)]);
+  backends.noteRefused(privateItem(2).address, 0);
+  backends.applyAnswer(answerOf(privateItem(1), privateItem(3)), 0, LIMITS);
+  backends.noteRefused(privateItem(3).address, 20_000);
+  backends.applyAnswer(answerOf(privateItem(1), privateItem(2)), 20_000, LIMITS);
+  expect(backends.absenceMs).toBe(0);
+});
+
+it('keeps an omitted address while it works and is needed, and never after it has failed', () => {
+  const some = fc.subarray([1, 2, 3, 4].map(privateItem));
+  const step = fc.record({ pauseMs: fc.nat(40_000), listed: some, refusing: some, areUp: fc.boolean() });
+  const property = fc.property(fc.array(step, { maxLength: 20 }), (steps) => {
+    let [nowMs, isUp] = [0, true];
+    const backends = knownOf([], () => isUp);
+    const listedMs = new Map<object, number>();
+    const failedOnce = new Set<object>();
+    for (const { pauseMs, listed, refusing, areUp } of steps) {
+      nowMs += pauseMs;
+      isUp = areUp;
+      const before = backends.items;
+      for (const each of refusing) backends.noteRefused(each.address, nowMs);
+      for (const each of refusing) failedOnce.add(each);
+      const { items } = backends.applyAnswer(answerOf(...listed), nowMs, LIMITS);
+      for (const each of listed) listedMs.set(each, nowMs);
+      for (const [each, lastMs] of listedMs) {
+        const isNeeded = nowMs - lastMs < LIMITS.removeAfterMs || (!areUp && listed.length > 0);
+        const isIn = (list: readonly object[]) => list.some((other) => isDeepStrictEqual(other, each));
+        if (isIn(listed) || (isIn(before) && isNeeded && !failedOnce.has(each))) expect(items).toContainEqual(each);
+        else if (isIn(refusing) || !isIn(before)) expect(items).not.toContainEqual(each);
+      }
+    }
+  });
+  fc.assert(property, { seed: 1, numRuns: 500 });
+});
+
+it('keeps all addresses of rotating subsets through any changes of leader, however slow the rotation', () => {
+  const all = Array.from({ length: 12 }, (_, at) => privateItem(at + 1));
+  const changes = fc.uniqueArray(fc.nat(600), { maxLength: 30 });
+  const property = fc.property(fc.integer({ min: 1, max: 60 }), changes, (answersPerSubset, leaderChanges) => {
+    let backends = knownOf([]);
+    for (let at = 0; at < 2 * answersPerSubset + 600; at++) {
+      // The first address returns with the third subset.
+      const sinceReturn = at - 2 * answersPerSubset;
+      if (leaderChanges.includes(sinceReturn - 1))
+        backends = new KnownBackends(backends.items, backends.absenceMs, () => true);
+      const subset = all.filter((_, index) => (index + Math.floor(at / answersPerSubset)) % 3 > 0);
+      const { items } = backends.applyAnswer(answerOf(...subset), at * 5_000, LIMITS);
+      if (sinceReturn >= 0) expect(items).toHaveLength(12);
+    }
+  });
+  fc.assert(property, { seed: 1, numRuns: 50 });
 });
 
 it('without an answer, drops only a private address that has refused connections and is down', () => {
-  const backends = new KnownBackends([...[1, 2, 3].map(privateItem), item(4)]);
-  for (const { address } of [privateItem(1), privateItem(3), item(4)])
-    backends.noteFailed(address, { isRefused: true });
-  for (const { address } of [privateItem(2), privateItem(3), item(4)]) backends.noteFailed(address, { isDown: true });
+  const backends = knownOf([...[1, 2, 3].map(privateItem), item(4)]);
+  for (const { address } of [privateItem(1), privateItem(3), item(4)]) backends.noteRefused(address, 0);
+  for (const { address } of [privateItem(2), privateItem(3), item(4)]) backends.noteFailedCheck(address, true);
   backends.dropStopped();
   expect(backends.items).toEqual([privateItem(1), privateItem(2), item(4)]);
 });

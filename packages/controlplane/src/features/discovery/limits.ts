@@ -11,10 +11,8 @@ export const LOOKUP_OVERDUE_MS = 30_000;
 export const LOOKUP_TARGETS_MAX = 1_000;
 export const LOOKUP_TARGETS_CONCURRENT = 16;
 
-/** An address is removed only after it was missing from this many consecutive DNS answers. */
-export const MISSED_ANSWERS_MIN = 3;
-/** The pause between those answers if the address may have a new owner, and between two looks at the health checks. */
-export const RECHECK_MS = 250;
+/** The pause between two lookups of Docker's containers. Docker needs longer to stop one and start another. */
+export const DOCKER_LOOKUP_PAUSE_MS = 250;
 /** Failed connections cause at most one lookup of a name in this time. */
 export const FAILURE_LOOKUP_PAUSE_MS = 1_000;
 /**

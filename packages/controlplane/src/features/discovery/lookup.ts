@@ -30,6 +30,8 @@ export interface Answer {
   readonly problem: string;
   /** How long the answer is valid, or 0 if that is unknown. */
   readonly ttlMs: number;
+  /** Set if these are the containers of a Docker network. Docker lists exactly those that run. */
+  readonly isDocker?: true;
 }
 
 interface Addresses {
@@ -40,6 +42,9 @@ interface Addresses {
 
 /** The servers have answered that the name has no addresses, unlike in a lookup that has failed. */
 export class NoAddressesError extends Error {}
+
+/** Docker gives its own records this TTL. It also forwards other names, whose answers may be subsets. */
+const DOCKER_TTL_S = 600;
 
 const NO_ADDRESSES: Addresses = { hosts: [], ttlS: Infinity, failures: [] };
 
@@ -57,7 +62,8 @@ async function hosts(servers: NameServers, { name, port, family }: DiscoverConfi
   const found = await addressesOf(servers, name, family);
   const result = expand({ name, port: port ?? 0, priority: 0, weight: 0 }, found);
   const problem = failureText(found);
-  return { ...result, problem, ttlMs: problem === '' ? found.ttlS * 1_000 : 0 };
+  const isDocker = found.ttlS === DOCKER_TTL_S && servers.isDocker;
+  return { ...result, problem, ttlMs: problem === '' ? found.ttlS * 1_000 : 0, ...(isDocker && { isDocker }) };
 }
 
 async function services(servers: NameServers, discover: DiscoverConfig): Promise<Answer> {

@@ -22,6 +22,11 @@ export class NameServers {
     this.#servers = [first, ...others.map(serverAt)];
   }
 
+  /** Whether the answers come from the server that Docker runs for each container. */
+  get isDocker(): boolean {
+    return this.#servers[0]?.resolver.getServers()[0]?.split(':')[0] === '127.0.0.11';
+  }
+
   /** Returns the first answer, and rejects if it is negative. If all servers fail, it rejects with the first error. */
   async query<T>(send: (resolver: dns.Resolver) => Promise<T>): Promise<T> {
     const attempts = this.#servers.map((server) => ({ server, count: 1 }));

@@ -8,8 +8,6 @@ import { closed, type CompleteStatic, oneOf, orNull, sparse, withDefault } from 
 import type { ErrorCollector } from '../language/check.ts';
 import { DISCOVERED_MAX_COUNT, DNS_SERVERS_MAX_COUNT, DURATION_MAX_MS } from '../limits.ts';
 
-export const REMOVE_AFTER_DEFAULT_MS = 30_000;
-
 /** Limits lookups to one per second, even if the records have a TTL of 0. */
 const REFRESH_MIN_MS = 1_000;
 const SERVER_MAX_CHARS = 64;
@@ -56,7 +54,7 @@ export const DiscoverSchema = closed(
     ),
     refreshMinMs: withDefault(
       refreshMs(
-        'The time between lookups if the records have a shorter TTL or private addresses. A failed connection or check causes one at once. It also applies to SRV records. Public addresses are otherwise looked up when their TTL ends.',
+        'The time between lookups if the records have a shorter TTL or private addresses. A failed connection or check causes one at once. It also applies to SRV records, but not to the containers of a Docker network. Public addresses are otherwise looked up when their TTL ends.',
       ),
       5_000,
     ),
@@ -69,9 +67,9 @@ export const DiscoverSchema = closed(
         minimum: 0,
         maximum: DURATION_MAX_MS,
         description:
-          'A backend is removed once its address has been missing for this long and from three answers. With 0, or if it has refused a connection or failed its checks, one answer is enough. With the default, a private address needs only the three answers. If a server returns only some of the addresses each time, removals are delayed by up to half an hour.',
+          'A backend is removed once its address has been missing for this long and half of the listed ones are up. With 0, after a refused connection or a failed check, and for the containers of a Docker network, one answer is enough. If a server returns only some of the addresses each time, removals are delayed by up to half an hour.',
       }),
-      REMOVE_AFTER_DEFAULT_MS,
+      30_000,
     ),
     maxBackends: withDefault(
       Type.Integer({

@@ -19,6 +19,8 @@ export interface DiscoveryPut extends Envelope {
   /** The complete set of backends. If omitted, the current backends are kept. */
   readonly items?: readonly DiscoveredItem[];
   readonly fault: string;
+  /** See `DiscoveryRow`. It is replaced together with `items`. */
+  readonly absenceMs?: number;
 }
 
 export type DiscoveryFeatureCommand = DiscoveryPut;

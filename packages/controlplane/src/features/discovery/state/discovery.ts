@@ -87,7 +87,7 @@ export function hasDiscovered(state: ReadonlyState, pool: string, items: readonl
 
 export function applyDiscovery(context: Context, command: DiscoveryPut): CommandResult {
   const { state, timeMs } = context;
-  const { source, items, fault } = command;
+  const { source, items, fault, absenceMs } = command;
   const pool = state.pools.get(command.pool);
   const discover = pool === undefined ? null : readDiscover(pool);
   if (pool === undefined || discover === null || discoverySource(discover) !== source)
@@ -103,7 +103,8 @@ export function applyDiscovery(context: Context, command: DiscoveryPut): Command
   if (found === null) return refuse(context, 'BAD_REQUEST', 'an address is not IP:PORT');
   if (discoveredCount(state) - row.backends.length + found.size > DISCOVERED_TOTAL_MAX_COUNT)
     return refuse(context, 'CONFLICT', `all pools together can discover ${DISCOVERED_TOTAL_MAX_COUNT} backends`);
-  return replaceBackends(context, pool, { row, next: { ...row, source, fault }, found });
+  const next = { source, backends: row.backends, fault, sinceMs: row.sinceMs, ...(absenceMs && { absenceMs }) };
+  return replaceBackends(context, pool, { row, next, found });
 }
 
 function discoveredCount({ discoveries }: State): number {
@@ -133,7 +134,8 @@ function replaceBackends(context: Context, pool: PoolRow, { row, next, found }: 
     // Weight changes are published incrementally. A new backend or priority requires the pool to be recompiled.
     if (present?.config.priority !== state.backends.get(key)?.config.priority) markPool(context, pool.name);
   }
-  const isSame = !isChanged && row.source === next.source && row.fault === next.fault;
+  const isSame =
+    !isChanged && row.source === next.source && row.fault === next.fault && row.absenceMs === next.absenceMs;
   if (isSame && state.discoveries.has(pool.name)) return ok(context, false);
   state.discoveries.set(pool.name, { ...next, backends: ids, sinceMs: timeMs });
   // The default TLS server name depends on the source, even if the addresses are the same.

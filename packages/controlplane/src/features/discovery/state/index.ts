@@ -1,5 +1,5 @@
 /** What DNS discovery adds to the replicated state machine. */
-import { closed, DISCOVERED_MAX_COUNT, id } from '@flotilla/shared/schema';
+import { closed, DISCOVERED_MAX_COUNT, id, sparse } from '@flotilla/shared/schema';
 import Type from 'typebox';
 import { commandSchema, textField } from '../../../state/command-schema.ts';
 import type { StateFeature } from '../../../state/feature.ts';
@@ -30,6 +30,7 @@ export const discoveryState: StateFeature<DiscoveryFeatureCommand, DiscoveryTabl
           }),
         ),
         fault: textField,
+        absenceMs: sparse(11, Type.Integer({ minimum: 1 })),
       }),
       apply: applyDiscovery,
     },

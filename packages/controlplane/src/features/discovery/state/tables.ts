@@ -11,7 +11,9 @@ export interface DiscoveryRow {
   readonly backends: readonly string[];
   /** Why the backends may be stale or incomplete, or '' if the last lookup succeeded in full. */
   readonly fault: string;
-  /** Log time of the last change to the backends or the error. */
+  /** Present if the name returns subsets: the longest time that an address was missing before it came back. */
+  readonly absenceMs?: number;
+  /** Log time of the last change. */
   readonly sinceMs: number;
 }
 
