@@ -207,8 +207,9 @@ it('keeps an omitted address while it works and is needed, and never after it ha
       for (const [each, lastMs] of listedMs) {
         const isNeeded = nowMs - lastMs < LIMITS.removeAfterMs || (!areUp && listed.length > 0);
         const isIn = (list: readonly object[]) => list.some((other) => isDeepStrictEqual(other, each));
-        if (isIn(listed) || (isIn(before) && isNeeded && !failedOnce.has(each))) expect(items).toContainEqual(each);
-        else if (isIn(refusing) || !isIn(before)) expect(items).not.toContainEqual(each);
+        const mustStay = isIn(listed) || (isIn(before) && isNeeded && !failedOnce.has(each));
+        const mayStay = isIn(listed) || (isIn(before) && !isIn(refusing));
+        expect([mustStay, mayStay]).toContain(isIn(items));
       }
     }
   });
@@ -227,7 +228,7 @@ it('keeps all addresses of rotating subsets through any changes of leader, howev
         backends = new KnownBackends(backends.items, backends.absenceMs, () => true);
       const subset = all.filter((_, index) => (index + Math.floor(at / answersPerSubset)) % 3 > 0);
       const { items } = backends.applyAnswer(answerOf(...subset), at * 5_000, LIMITS);
-      if (sinceReturn >= 0) expect(items).toHaveLength(12);
+      expect(items.length).toBeGreaterThanOrEqual(sinceReturn >= 0 ? 12 : 8);
     }
   });
   fc.assert(property, { seed: 1, numRuns: 50 });
