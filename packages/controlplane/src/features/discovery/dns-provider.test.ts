@@ -5,6 +5,7 @@ import { sampleDocument, TestLog } from '../../state-machine/testing/log.ts';
 import { DnsProvider } from './dns-provider.ts';
 import { LOOKUP_OVERDUE_MS } from './limits.ts';
 
+const NEEDS_LOOPBACK_RANGE = 'only Linux can listen on 127.0.0.11 without setup';
 const SOURCE = 'address pods.test 80 auto';
 
 /** Starts a name server, and a provider whose pool has already discovered one backend. */
@@ -79,10 +80,11 @@ it.each([
   expect(results).toMatchObject([{ items }, { items: left }]);
 });
 
-it.runIf(process.platform === 'linux').each([
+it.for<[string, string[], object[]]>([
   ['another container', ['198.18.0.3'], [{ address: '198.18.0.3:80' }]],
   ['no container', [], []],
-])('drops a container that has not failed as soon as Docker lists %s', async (_name, addresses, remaining) => {
+])('drops a container that has not failed as soon as Docker lists %s', async ([, addresses, remaining], { skip }) => {
+  skip(process.platform !== 'linux', NEEDS_LOOPBACK_RANGE);
   const { server, items, provider } = await setUp({ refreshMinMs: 600_000, refreshMaxMs: 600_000 }, '127.0.0.11');
   server.set('pods.test', { a: ['198.18.0.2'], ttlS: 600 });
   const results: object[] = [];
@@ -94,15 +96,13 @@ it.runIf(process.platform === 'linux').each([
   expect(results).toMatchObject([{ items }, { items: remaining }]);
 });
 
-it.runIf(process.platform === 'linux')(
-  'keeps an address that is omitted from a name that Docker forwards',
-  async () => {
-    const { server, items, provider } = await setUp({}, '127.0.0.11');
-    server.set('pods.test', { a: ['198.18.0.3'], ttlS: 60 });
-    for await (const update of provider.watch(new AbortController().signal)) {
-      if (update.type !== 'changed') continue;
-      expect(update.resources).toMatchObject([{ items: [...items, { address: '198.18.0.3:80' }] }]);
-      break;
-    }
-  },
-);
+it('keeps an address that is omitted from a name that Docker forwards', async ({ skip }) => {
+  skip(process.platform !== 'linux', NEEDS_LOOPBACK_RANGE);
+  const { server, items, provider } = await setUp({}, '127.0.0.11');
+  server.set('pods.test', { a: ['198.18.0.3'], ttlS: 60 });
+  for await (const update of provider.watch(new AbortController().signal)) {
+    if (update.type !== 'changed') continue;
+    expect(update.resources).toMatchObject([{ items: [...items, { address: '198.18.0.3:80' }] }]);
+    break;
+  }
+});
