@@ -276,7 +276,6 @@ export const FEATURE_LEVELS = [
     features: {
       evidence: 'Nodes tell the leader which kinds of request fail, and a recorded problem has what it waits for.',
       storedItems: 'A team that replaces a secret or certificate keeps it while nothing uses it.',
-      learnLimit: 'A pool can ask for the learned limit, which is no longer a default.',
       discoveredSubsets: 'The log has how long a DNS name that returns subsets omits an address.',
       coveredNames: 'A name that a wildcard of its certificate covers causes no warning about its challenge.',
     },

@@ -44,7 +44,7 @@ const AVOIDANCE = [
   rule(
     'counts POSTs and GETs together',
     'adaptive/observed-request',
-    ["this.#isWrite = method !== 'GET'", "this.#isWrite = false && method !== 'GET'"],
+    ["this.isWrite = method !== 'GET'", "this.isWrite = false && method !== 'GET'"],
     avoidance('good GETs'),
   ),
   rule(
