@@ -85,6 +85,16 @@ it('continues if both releases begin to refuse a kind', () => {
   expect(deploy(always({ 'GET /api refused': 2 }), old).result).toBe('continue after 15 s');
 });
 
+it.each([
+  [0, /^errors .cart a/],
+  [100, /^continue/],
+])('judges a failing kind that the samples before a switch lack, after %i earlier errors', (errorsCount, expected) => {
+  const pool = new SampledPool([], { z: { 'GET / served': 100, success: 10_000, 'server-error': errorsCount } });
+  const load: Load = (tick) => ({ a: { 'GET / served': 60, ...every(10, { 'GET /cart failed': 1 })(tick) } });
+  expect(pool.deploy('a', load, LAST)).toMatch(expected);
+  expect(describeKinds(pool.traffic, pool.nowMs).unproven).toEqual([expect.stringContaining('GET /cart')]);
+});
+
 it('excuses an accepted page, and nothing else', () => {
   const old = always({ 'GET /promo served': 3, 'GET /cart served': 3 });
   const gone = { 'GET /promo failed': 3, 'GET /promo? missing': 3 };

@@ -89,6 +89,8 @@ export interface Comparison {
   readonly old: Histories;
   /** Of all servers with the new release. */
   readonly renewed: Histories;
+  /** Set if only samples of the previous release are known, which miss its rare kinds: its share of errors. */
+  readonly sampledErrorRatio?: number | undefined;
   readonly max4xxRatio?: number | undefined;
   readonly nowMs: number;
 }
@@ -114,9 +116,14 @@ export function findDoubts(comparison: Comparison, own?: Histories): Doubt[] {
 type Suspect = History & Pick<Doubt, 'kind' | 'result'> & { readonly isFirst: boolean };
 
 function doubtAbout(comparison: Comparison, { kind, result, isFirst, run, sinceMs }: Suspect): Doubt | null {
-  const { old, renewed, max4xxRatio, nowMs } = comparison;
+  const { old, renewed, sampledErrorRatio = 1, max4xxRatio, nowMs } = comparison;
   const [count, before] = [run[result], old.get(kind) ?? NO_HISTORY];
   const { served, bad } = split(before.total, result, run.slow > 0);
+  const requestsCount = countOf(totalIn(renewed, ALL));
+  if (isFirst && result === 'failed' && count > 0 && isExact(kind) && !old.has(kind)) {
+    const isNew = count >= TREND_MIN_COUNT && count > 2 * sampledErrorRatio * requestsCount;
+    return { kind, result, count, servedCount: 0, isSlow: false, strength: isNew ? 'likely' : null };
+  }
   // A failure that both releases share, as that of a database, says nothing about either.
   if (served === 0 || before.run[result] >= Math.min(count, TREND_MIN_COUNT)) return null;
   const site = split(totalIn(old, ALL), result, false);
@@ -134,7 +141,7 @@ function doubtAbout(comparison: Comparison, { kind, result, isFirst, run, sinceM
   const isNarrow = isOwnFault ? pathOf(kind).startsWith('/') : isExact(kind) && !isRemoval;
   const minCount = kind === ALL ? EVIDENCE_MIN_COUNT : isNarrow ? 1 : ERRORS_MIN_COUNT;
   const strengthOf = (): Doubt['strength'] => {
-    if (count <= minRatio * countOf(totalIn(renewed, ALL))) return null;
+    if (count <= minRatio * requestsCount) return null;
     if (count < minCount) return count >= TREND_MIN_COUNT && (kind === ALL || !isRemoval) ? 'possible' : null;
     if (isSure && nowMs - sinceMs >= (kind === ALL && isFirst ? OUTAGE_MS : RISE_MS)) return 'certain';
     if (count > 1 && chance <= CHANCES.likely) return 'likely';

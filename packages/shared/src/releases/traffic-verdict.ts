@@ -59,7 +59,9 @@ export function inspect(traffic: PoolTraffic, inspection: Inspection): Finding[]
 }
 
 function findByKind(traffic: PoolTraffic, ids: readonly string[], inspection: Inspection): Finding[] {
-  const comparison = { ...inspection, ...traffic.histories };
+  const isSampled = traffic.oldTotal.requests < rule.EVIDENCE_MIN_COUNT && traffic.earlierTotal.requests > 0;
+  const sampledErrorRatio = isSampled ? rule.ratioOf(traffic.earlierTotal) : undefined;
+  const comparison = { ...inspection, ...traffic.histories, sampledErrorRatio };
   const having = (kind: string): string[] => ids.filter((id) => traffic.renewed.get(id)?.kinds.has(kind));
   const doubts = [
     ...findDoubts(comparison).map((doubt) => ({ ...doubt, backends: having(doubt.kind) })),

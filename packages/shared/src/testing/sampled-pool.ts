@@ -24,9 +24,10 @@ export class SampledPool {
   nowMs = 0;
   readonly #reports = new Map<string, { backend: string; counts: Counts; kinds?: Record<string, Counts> }>();
 
-  constructor(accepted: readonly string[] = []) {
+  /** `earlier` is what the nodes have counted before the first sample. */
+  constructor(accepted: readonly string[] = [], earlier: ReturnType<Load> = {}) {
     this.traffic = new PoolTraffic(accepted);
-    this.tick({});
+    this.tick(earlier);
   }
 
   tick(load: ReturnType<Load>): void {

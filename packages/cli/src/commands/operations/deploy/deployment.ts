@@ -315,7 +315,9 @@ export class Deployment {
     const needsProof =
       suspicion !== undefined && leftCount > 0 && !accept.some((text) => text === 'all' || text.includes('/'));
     const proofDeadline = needsProof ? new Deadline(timeout) : null;
-    const findings = await watch.judge({ latest, lastOld: leftCount === 1 ? 'in-service' : null, proofDeadline });
+    // If no other server has had the release, this is the only chance to see each kind of request.
+    const lastOld = leftCount === 1 ? 'in-service' : leftCount === 0 && this.#deployed.length === 1 ? 'out' : null;
+    const findings = await watch.judge({ latest, lastOld, proofDeadline });
     if (findings.length > 0) throw await rejectForTraffic(this.#run, this.#deployed, findings);
     if (!needsProof || watch.isProven(latest)) return;
     for (const turn of turns) await turn.reject(suspicion, false);
