@@ -137,13 +137,16 @@ describe('in a pool with two releases', () => {
     expect(attemptsCount()).toBe(1);
   });
 
-  it.each<[Options, object]>([
-    [{}, { 'b1 POST /old served': 1, 'b2 POST /old refused': 1 }],
-    [{ mixed: [] }, { 'b1 POST /old served': 1 }],
-  ])('counts all kinds while releases are mixed, and otherwise a sample (%j)', async (options, expected) => {
-    const { proxy } = await deploying({ ...options, newStatus: 403 });
+  it('counts the kinds of both releases while they are mixed', async () => {
+    const { proxy } = await deploying({ newStatus: 403 });
     await sendTwice(proxy, '/old', { method: 'POST' });
-    expect(countsOf(proxy)).toMatchObject(expected);
+    expect(countsOf(proxy)).toEqual({ 'b1 POST /old served': 1, 'b2 POST /old refused': 1 });
+  });
+
+  it('counts a sample of the kinds at other times', async () => {
+    const { proxy } = await deploying({ mixed: [], newStatus: 403 });
+    await send(proxy.port, '/old', { method: 'POST' });
+    expect([{ 'b1 POST /old served': 1 }, { 'b2 POST /old refused': 1 }]).toContainEqual(countsOf(proxy));
   });
 
   it.each([
