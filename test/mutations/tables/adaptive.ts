@@ -93,6 +93,12 @@ const QUEUE = [
     queue('passes the queue'),
   ),
   rule('limits by default', 'adaptive/adaptive-request', without('!pool.learnsLimit || '), queue('passes the limit')),
+  rule(
+    'holds reads behind a flood of writes',
+    'adaptive/adaptive-request',
+    ['(this.share.areWritesHeavy)', '(false)'],
+    queue('a flood of writes'),
+  ),
   rule('holds writes', 'adaptive/adaptive-request', without(' || this.isWrite'), queue('passes the limit')),
   rule(
     'holds a path by default',

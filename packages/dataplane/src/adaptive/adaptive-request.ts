@@ -3,7 +3,7 @@ import { CONDITION, limitOf, type QueueReason } from '@flotilla/shared';
 import { PENDING_DEFAULT_MAX_COUNT } from '../limits.ts';
 import type { Backend, Steering } from '../routing/table.ts';
 import { SWEEP_MS } from './adaptive-pool.ts';
-import { isAvoided, isComparable } from './avoidance.ts';
+import { isAvoided, isComparable, isFailing } from './avoidance.ts';
 import { pendingCount } from './backlog.ts';
 import { isHeld } from './hanging-class.ts';
 import { ObservedRequest } from './observed-request.ts';
@@ -37,11 +37,13 @@ export class AdaptiveRequest extends ObservedRequest implements Steering {
     const { kind } = this;
     const isLimited = this.#limitReason !== null;
     const isFull = (backend: Backend): boolean => isLimited && !this.#hasRoom(backend);
-    const isUnfit = (backend: Backend): boolean => this.shuns(backend) || !isComparable(backend, kind);
+    // Busy peers are still better than one that fails.
+    const isCrowded = this.shuns(first) && this.#shunsMost(first);
+    const shuns = (backend: Backend): boolean =>
+      isCrowded ? this.#avoids(backend) && isFailing(backend) : this.shuns(backend);
     const isTrial = (): boolean => !this.#wasDiverted && this.pool.avoidance.takesTrial(first, kind);
-    const isKept =
-      !this.shuns(first) || this.#shunsMost(first) || (!this.#isStalled(first) && !isFull(first) && isTrial());
-    const chosen = isKept ? first : (choose(isUnfit) ?? first);
+    const isKept = !shuns(first) || (!this.#isStalled(first) && !isFull(first) && isTrial());
+    const chosen = isKept ? first : (choose((backend) => shuns(backend) || !isComparable(backend, kind)) ?? first);
     if (!isFull(chosen)) return chosen;
     return choose((backend) => this.#avoids(backend) || !isComparable(backend, kind) || isFull(backend)) ?? chosen;
   }
@@ -91,6 +93,8 @@ export class AdaptiveRequest extends ObservedRequest implements Steering {
     const { pool } = this;
     if (!pool.hasBacklog || this.#isBelowFloor || !this.needsWorker || !this.#mayWait) return null;
     if (!pool.learnsLimit || this.isWrite) return null;
+    // A flood of writes would use up the limit, and only the reads would wait.
+    if (this.share.areWritesHeavy) return null;
     return this.share.isClientHeavy ? 'heavy-client' : 'overload';
   }
 

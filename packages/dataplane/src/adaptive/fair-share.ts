@@ -31,6 +31,14 @@ export class FairShare {
     return this.#isHeavy(flowCell(this.#clientHash));
   }
 
+  get areWritesHeavy(): boolean {
+    return this.#isHeavy(this.#writesCell);
+  }
+
+  get #writesCell(): number {
+    return flowCell(~this.#pool.seed);
+  }
+
   /** The lowest rank goes first. New clients may be welcome visitors, so they come last only if somebody must lose. */
   rank(classCell: number): number {
     return (
@@ -41,12 +49,13 @@ export class FairShare {
     );
   }
 
-  charge(classCell: number, workMs: number): void {
+  charge(classCell: number, workMs: number, isWrite = false): void {
     const pool = this.#pool;
     const charge = pool.charge(workMs);
     // A heavy client must not make the other flows of its requests look heavy too.
     const others = !charge.isNormal && this.isClientHeavy ? [] : [this.#hostCell, this.#newClientsCell, classCell];
     for (const cell of [flowCell(this.#clientHash), ...others]) if (cell >= 0) addUsage(pool.table, cell, charge);
+    if (isWrite) addUsage(pool.table, this.#writesCell, charge);
   }
 
   /** A crawler with many addresses must not become known while it floods the pool. */

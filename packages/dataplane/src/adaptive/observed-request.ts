@@ -156,7 +156,7 @@ export abstract class ObservedRequest implements SweptRequest, classes.ClassName
       const { values } = backend.runtime.record;
       this.#aheadCount = pendingCount(values);
       this.#number = values[CONDITION.sentNumber] = (values[CONDITION.servedNumber] as number) + this.#aheadCount + 1;
-      this.share.charge(cell, workMs);
+      this.share.charge(cell, workMs, this.isWrite);
     }
   }
 

@@ -88,6 +88,14 @@ test.each<[string, SiteOptions, Call]>([
   expect([(await site.open({ ...call, path: '/hold' })).arrival.isOpen, site.waitingCount]).toEqual([true, 0]);
 });
 
+test('a flood of writes does not make reads wait', async () => {
+  const { site } = await fullSite();
+  for (let count = 0; count < 8; count++) await site.open({ method: 'POST', body: 'job', path: '/hold' });
+  site.call({ path: '/hold' });
+  await until('the read', () => site.inFlightCount + site.waitingCount === 11);
+  expect(site.waitingCount).toBe(0);
+});
+
 test('holds no request while the backend responds in time, even if one client has many open requests', async () => {
   const site = await AdaptiveSite.start({ count: 1 });
   site.serve = (arrival) => site.render(arrival);

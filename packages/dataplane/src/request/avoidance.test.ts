@@ -1,5 +1,5 @@
 /** Tests which backends an adaptive pool avoids because of their errors, and which requests it leaves with them. */
-import type { Algorithm } from '@flotilla/shared';
+import { type Algorithm, CONDITION } from '@flotilla/shared';
 import { expect, test } from 'vitest';
 import { AdaptiveSite, HEDGE, type SiteOptions } from '../testing/adaptive-site.ts';
 import type { Call, Result } from '../testing/scripted-peers.ts';
@@ -47,6 +47,12 @@ test.each(FREE)('%s sends a failing backend only trials, and its share again onc
   failAt(site);
   await callUntil(site, 'b1 recovered');
   expect([site.events, site.isAvoided('b1')]).toEqual([['b1 avoided', 'b1 recovered'], false]);
+});
+
+test('avoids a failing backend while its peers are stalled', async () => {
+  const site = await siteWithBadBackend({ count: 3 });
+  for (const id of ['b2', 'b3']) site.proxy.backend('app', id).runtime.record.set(CONDITION.stalledUntilMs, Infinity);
+  expect(statuses(await site.callMany(12))).toEqual([200]);
 });
 
 test('avoids a backend that resets its connections', async () => {
