@@ -11,7 +11,7 @@ export * from './language/build.ts';
 export { text } from './language/fields.ts';
 export { checkShape, ErrorCollector } from './language/check.ts';
 export * from './config.ts';
-export { type DiscoverConfig, DISCOVERED_DEFAULT_COUNT } from './pools/discover.ts';
+export { type DiscoverConfig, DISCOVERED_DEFAULT_COUNT, REMOVE_AFTER_DEFAULT_MS } from './pools/discover.ts';
 export * from './filters/index.ts';
 export {
   GUARD_DOUBTS,

@@ -170,15 +170,19 @@ export class DnsProvider implements Provider<DnsResult> {
   }
 
   #reportAnswer(tracked: TrackedPool, answer: Answer): void {
-    const { name, maxBackends } = tracked.discover;
+    const { name, type, maxBackends, refreshMaxMs } = tracked.discover;
     if (answer.items.length > 0) tracked.isDocker = answer.isDocker === true;
     const limits = { maxBackends, removeAfterMs: tracked.isDocker ? 0 : tracked.discover.removeAfterMs };
-    const { items, ignoredCount } = tracked.known.applyAnswer(answer, performance.now(), limits);
+    // The TTL of SRV records is unknown.
+    const ttlMs = type === 'srv' ? refreshMaxMs : answer.ttlMs;
+    const { items, ignoredCount } = tracked.known.applyAnswer({ ...answer, ttlMs }, performance.now(), limits);
     const errors: string[] = [];
     if (answer.problem === '') tracked.failingSinceMs = null;
     else if (this.#noteLookupFailure(tracked)) errors.push(`${name} resolves only in part: ${answer.problem}`);
     if (ignoredCount > 0)
       errors.push(`${name} has ${ignoredCount} more addresses than maxBackends allows, which is ${maxBackends}`);
+    if (tracked.known.overdueCount > 0)
+      errors.push(`addresses that ${name} has dropped stay in use, because fewer than half of its current ones are up`);
     this.#report(tracked, items, errors.join('; '));
   }
 

@@ -12,6 +12,7 @@ const item = (last: number, priority = 0) => ({ address: `198.18.0.${last}:80`, 
 const answerOf = (...items: ReturnType<typeof item>[]) => ({
   items: items.map((each) => ({ ...each, target: `host of ${each.address}` })),
   unresolved: [],
+  ttlMs: 60_000,
 });
 const knownOf = (present: readonly ReturnType<typeof item>[], isUp = (_address: string) => true) =>
   new KnownBackends(present, 0, isUp);
@@ -91,7 +92,7 @@ it('gives an address the lowest priority of its records, also while its target f
   const backends = knownOf([]);
   expect(backends.applyAnswer(answerOf(item(1, 20), item(1, 10), item(1, 30)), 0, LIMITS).items).toEqual([item(1, 10)]);
   const unresolved = [{ ...failed(1), priority: 30 }];
-  expect(backends.applyAnswer({ items: [], unresolved }, 1, LIMITS).items).toEqual([item(1, 30)]);
+  expect(backends.applyAnswer({ ...answerOf(), unresolved }, 1, LIMITS).items).toEqual([item(1, 30)]);
 });
 
 it('keeps all addresses if the server returns a random subset in each answer', () => {
@@ -156,9 +157,39 @@ it('keeps omitted addresses until half of the listed ones are up', () => {
   apply(0);
   for (const [at, { address }] of listed.slice(0, 2).entries()) {
     expect(apply((at + 1) * 600_000)).toContainEqual(privateItem(1));
+    expect(backends.overdueCount).toBe(1);
     up.add(address);
   }
-  expect(apply(1_200_001)).toEqual(listed);
+  expect([apply(1_200_001), backends.overdueCount]).toEqual([listed, 0]);
+});
+
+it('keeps to a removeAfterMs that is not the default, even if no listed address is up', () => {
+  const backends = knownOf([privateItem(1)], () => false);
+  const apply = (nowMs: number) =>
+    backends.applyAnswer(answerOf(privateItem(2)), nowMs, { ...LIMITS, removeAfterMs: 300_000 }).items.length;
+  expect([0, 100_000, 299_999, 300_000].map(apply)).toEqual([2, 2, 2, 1]);
+});
+
+it.each([
+  ['a private address at once after steady answers', privateItem, 61_001, 1],
+  ['no private address at once if a cache may have repeated one subset', privateItem, 61_000, 2],
+  ['no public address at once', item, 61_001, 2],
+])('removes %s', (_, itemOf, steadyMs, leftCount) => {
+  const backends = knownOf([]);
+  for (const nowMs of [0, steadyMs]) backends.applyAnswer(answerOf(itemOf(1)), nowMs, LIMITS);
+  expect(backends.applyAnswer(answerOf(itemOf(2)), 70_000, LIMITS).items).toHaveLength(leftCount);
+});
+
+it('does not take a rollback for subsets', () => {
+  const apply = tracker();
+  for (const octets of ['12', '12', '34', '34', '12']) apply(100_000, Array.from(octets, Number));
+  expect(apply(30_000, [1, 2])).toEqual([1, 2]);
+});
+
+it('learns subsets that last longer than their TTL at their second exchange', () => {
+  const apply = tracker();
+  for (const octets of ['12', '12', '34', '34', '12', '12', '34']) apply(100_000, Array.from(octets, Number));
+  expect(apply(100_000, [3, 4]).toSorted((a, b) => a - b)).toEqual([1, 2, 3, 4]);
 });
 
 it('keeps omitted addresses in a pool without checks while the listed one refuses connections', () => {
@@ -202,7 +233,7 @@ it('keeps an omitted address while it works and is needed, and never after it ha
       const before = backends.items;
       for (const each of refusing) backends.noteRefused(each.address, nowMs);
       for (const each of refusing) failedOnce.add(each);
-      const { items } = backends.applyAnswer(answerOf(...listed), nowMs, LIMITS);
+      const { items } = backends.applyAnswer({ ...answerOf(...listed), ttlMs: Infinity }, nowMs, LIMITS);
       for (const each of listed) listedMs.set(each, nowMs);
       for (const [each, lastMs] of listedMs) {
         const isNeeded = nowMs - lastMs < LIMITS.removeAfterMs || (!areUp && listed.length > 0);
@@ -227,7 +258,11 @@ it('keeps all addresses of rotating subsets through any changes of leader, howev
       if (leaderChanges.includes(sinceReturn - 1))
         backends = new KnownBackends(backends.items, backends.absenceMs, () => true);
       const subset = all.filter((_, index) => (index + Math.floor(at / answersPerSubset)) % 3 > 0);
-      const { items } = backends.applyAnswer(answerOf(...subset), at * 5_000, LIMITS);
+      const { items } = backends.applyAnswer(
+        { ...answerOf(...subset), ttlMs: answersPerSubset * 5_000 },
+        at * 5_000,
+        LIMITS,
+      );
       expect(items.length).toBeGreaterThanOrEqual(sinceReturn >= 0 ? 12 : 8);
     }
   });

@@ -2,8 +2,8 @@
  * Merges successive DNS answers into a stable set of backends. An address is added as soon as an answer lists it. One
  * that is omitted stays until it fails, or until its delay has passed and the listed ones serve. Does no I/O.
  */
-import type { DiscoverConfig } from '@flotilla/shared/schema';
-import { ABSENCE_GRACE_MAX_MS, ABSENCE_GRACE_RATIO } from './limits.ts';
+import { type DiscoverConfig, REMOVE_AFTER_DEFAULT_MS } from '@flotilla/shared/schema';
+import { ABSENCE_GRACE_MAX_MS, ABSENCE_GRACE_RATIO, TTL_MARGIN_MS } from './limits.ts';
 import type { Answer, AnswerItem, Unresolved } from './lookup.ts';
 import { isReusable } from './reuse.ts';
 import type { DiscoveredItem } from './state/commands.ts';
@@ -26,8 +26,15 @@ export class KnownBackends {
   readonly #isUp: (address: string) => boolean;
   /** The longest time that an address of a subset was missing before it came back. The removal delay grows with it. */
   absenceMs: number;
+  /** The omitted addresses that outlast their delay, because too few of the listed ones are up. */
+  overdueCount = 0;
   /** When an address last came back, or else the time of the first answer. */
   #returnedMs: number | undefined;
+  /** True once an answer has been repeated after its TTL. A server that returns subsets would have given another. */
+  #isSteady = false;
+  /** From when the last answer counts as repeated. */
+  #steadyFromMs = 0;
+  #lastAddresses: string | undefined;
   /** The latest removals, oldest first. A cache can repeat one subset for longer than the removal delay. */
   readonly #removed = new Map<string, Known>();
 
@@ -64,15 +71,16 @@ export class KnownBackends {
     for (const [address, { failures }] of this.#known) if (isCertain || failures.size > 0) this.#known.delete(address);
   }
 
-  /** Applies an answer. Returns the resulting backends and the number of addresses ignored because of `maxBackends`. */
+  /** Applies an answer. Returns the resulting backends, and the number of addresses ignored because of `maxBackends`. */
   applyAnswer(
-    { items, unresolved }: Pick<Answer, 'items' | 'unresolved'>,
+    { items, unresolved, ttlMs }: Pick<Answer, 'items' | 'unresolved' | 'ttlMs'>,
     nowMs: number,
     { removeAfterMs, maxBackends }: Pick<DiscoverConfig, 'removeAfterMs' | 'maxBackends'>,
   ): { readonly items: readonly DiscoveredItem[]; readonly ignoredCount: number } {
     this.#returnedMs ??= nowMs;
     if (nowMs - this.#returnedMs > ABSENCE_GRACE_MAX_MS) this.absenceMs = 0;
     const answered = byAddress(items);
+    if (unresolved.length === 0) this.#reviewSteadiness(answered, ttlMs, nowMs);
     const returned = this.#reviewRemoved(answered, nowMs, maxBackends);
     let hasNewAbsence = false;
     for (const [address, known] of this.#known) {
@@ -89,7 +97,7 @@ export class KnownBackends {
     }
     for (const [address, known] of answered) this.#known.set(address, known);
     // In a subset, an address returns in place of another. A rolling restart can look the same, but ends with all of them.
-    if (hasNewAbsence) for (const known of returned) this.#noteReturn(known, nowMs);
+    if (hasNewAbsence && returned.length > 0) this.#noteExchange(returned, nowMs);
     else if (returned.length > 0 && !this.hasMissing) this.absenceMs = 0;
     this.#limitTo(maxBackends);
     this.#removeMissing(nowMs, removeAfterMs);
@@ -124,26 +132,45 @@ export class KnownBackends {
     return returned;
   }
 
-  #noteReturn({ missingSinceMs }: Known, nowMs: number): void {
-    this.absenceMs = Math.max(this.absenceMs, Math.ceil(nowMs - (missingSinceMs ?? nowMs)));
+  #reviewSteadiness(answered: ReadonlyMap<string, Known>, ttlMs: number, nowMs: number): void {
+    const addresses = [...answered.keys()].join();
+    if (addresses === this.#lastAddresses) this.#isSteady ||= nowMs > this.#steadyFromMs;
+    else this.#steadyFromMs = Math.max(this.#steadyFromMs, nowMs + ttlMs + TTL_MARGIN_MS);
+    this.#lastAddresses = addresses;
+  }
+
+  /** After steady answers, an exchange is a rollback, unless another one follows soon. */
+  #noteExchange(returned: readonly Known[], nowMs: number): void {
+    const absenceMs = Math.ceil(Math.max(...returned.map(({ missingSinceMs = nowMs }) => nowMs - missingSinceMs)));
+    if (this.#isSteady && this.absenceMs === 0)
+      this.#steadyFromMs = Math.max(this.#steadyFromMs, nowMs + absenceMs * ABSENCE_GRACE_RATIO);
+    else this.absenceMs = Math.max(this.absenceMs, absenceMs);
+    this.#isSteady = false;
     this.#returnedMs = nowMs;
   }
 
   #removeMissing(nowMs: number, removeAfterMs: number): void {
-    const hasStopped = ({ stoppedMs }: Known): boolean => nowMs - stoppedMs < removeAfterMs;
+    const hasStopped = ({ stoppedMs }: Known): boolean => nowMs - stoppedMs < REMOVE_AFTER_DEFAULT_MS;
     const listed = [...this.#known.values()].filter((known) => !isMissing(known));
     const serving = listed.filter((known) => this.#isUp(known.item.address) && !hasStopped(known));
+    // Stored configurations have the default too, so only another value is taken as the operator's word.
+    const isDefault = removeAfterMs === REMOVE_AFTER_DEFAULT_MS;
     // With all of them required, one dead record would keep every removed server in use.
-    const isReplaced = 2 * serving.length >= listed.length;
-    const delayMs = Math.max(removeAfterMs, Math.min(this.absenceMs * ABSENCE_GRACE_RATIO, ABSENCE_GRACE_MAX_MS));
+    const isReplaced = !isDefault || 2 * serving.length >= listed.length;
+    const subsetDelayMs = Math.min(this.absenceMs * ABSENCE_GRACE_RATIO, ABSENCE_GRACE_MAX_MS);
+    this.overdueCount = 0;
     for (const [address, known] of this.#known) {
       if (known.missingSinceMs === undefined) continue;
+      const missingMs = nowMs - known.missingSinceMs;
+      const isDelayed = !isDefault || !this.#isSteady || this.absenceMs > 0 || !isReusable(address);
+      const isDue = missingMs >= Math.max(removeAfterMs, subsetDelayMs);
       // After a failure, whatever passes the next check may be another service, and a return is no sign of subsets.
-      if (removeAfterMs === 0 || known.failures.size > 0 || hasStopped(known)) this.#known.delete(address);
-      else if (isReplaced && nowMs - known.missingSinceMs >= delayMs) {
+      const hasFailed = known.failures.size > 0 || (hasStopped(known) && isReusable(address));
+      if (removeAfterMs === 0 || hasFailed) this.#known.delete(address);
+      else if (isReplaced && (isDue || !isDelayed)) {
         this.#known.delete(address);
         this.#removed.set(address, known);
-      }
+      } else if (isDue) this.overdueCount++;
     }
   }
 }

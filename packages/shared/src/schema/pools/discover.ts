@@ -8,6 +8,8 @@ import { closed, type CompleteStatic, oneOf, orNull, sparse, withDefault } from 
 import type { ErrorCollector } from '../language/check.ts';
 import { DISCOVERED_MAX_COUNT, DNS_SERVERS_MAX_COUNT, DURATION_MAX_MS } from '../limits.ts';
 
+export const REMOVE_AFTER_DEFAULT_MS = 30_000;
+
 /** Limits lookups to one per second, even if the records have a TTL of 0. */
 const REFRESH_MIN_MS = 1_000;
 const SERVER_MAX_CHARS = 64;
@@ -67,9 +69,9 @@ export const DiscoverSchema = closed(
         minimum: 0,
         maximum: DURATION_MAX_MS,
         description:
-          'A backend is removed once its address has been missing for this long and half of the listed ones are up. With 0, after a refused connection or a failed check, and for the containers of a Docker network, one answer is enough. If a server returns only some of the addresses each time, removals are delayed by up to half an hour.',
+          'A backend is removed once its address has been missing for this long. With 0, after a refused connection or a failed check, and for the containers of a Docker network, one answer is enough. The default also waits until half of the listed addresses are up, and then removes a private address at once if the name has had steady answers. If a server returns only some of the addresses each time, removals are delayed by up to half an hour.',
       }),
-      30_000,
+      REMOVE_AFTER_DEFAULT_MS,
     ),
     maxBackends: withDefault(
       Type.Integer({
