@@ -212,7 +212,8 @@ export class Avoidance {
     const isExcused = ({ runtime }: Backend): boolean =>
       runtime.record.get(CONDITION.excusedUntilMs) > this.#host.nowMs;
     if (reason === 'slow' && 2 * peers.filter(isExcused).length > peers.length) return false;
-    return isWorthLeaving(own, Math.max(ratioOf('errors'), ratioOf('slow')));
+    // Otherwise late peers may be suffering from the avoidance itself. A backlog has another cause.
+    return isWorthLeaving(own, Math.max(ratioOf('errors'), this.#host.hasBacklog ? 0 : ratioOf('slow')));
   }
 
   /** Returns an even sample of the other backends that get their share and do the same work. */

@@ -55,6 +55,18 @@ test('avoids a failing backend while its peers are stalled', async () => {
   expect(statuses(await site.callMany(12))).toEqual([200]);
 });
 
+test.each([
+  ['a backlog', true],
+  ['nothing else', false],
+])('if %s explains why its peers are late, a failing backend stays avoided: %s', async (_, hasBacklog) => {
+  const site = await siteWithBadBackend();
+  if (hasBacklog) site.beginBacklog();
+  site.noteLate('b2');
+  site.pass(200);
+  await site.callMany(2);
+  expect(site.events).toEqual(hasBacklog ? ['b1 avoided'] : ['b1 avoided', 'b1 pardoned']);
+});
+
 test('avoids a backend that resets its connections', async () => {
   const site = await AdaptiveSite.start();
   site.serve = (arrival) => (arrival.backend === 'b1' ? arrival.reset() : arrival.respond());

@@ -218,9 +218,15 @@ export class AdaptiveSite {
   avoidAsSlow(id: string): void {
     const backend = this.proxy.backend('app', id);
     const { avoidance } = this.#adaptivePool;
-    for (let count = 0; count < 8; count++) avoidance.noteBad(backend, KIND.quick, 'slow');
+    this.noteLate(id);
     avoidance.judge(backend, KIND.quick, 'slow');
     if (!isAvoided(backend)) throw new Error(`${id} is not avoided, because its peers are no better`);
+  }
+
+  /** Makes all recent quick requests of a backend count as late. */
+  noteLate(id: string): void {
+    const backend = this.proxy.backend('app', id);
+    for (let count = 0; count < 8; count++) this.#adaptivePool.avoidance.noteBad(backend, KIND.quick, 'slow');
   }
 
   /** Tells the proxy that a backend came up some time ago, and after its peers. */

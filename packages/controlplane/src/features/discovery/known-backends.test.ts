@@ -180,6 +180,13 @@ it.each([
   expect(backends.applyAnswer(answerOf(itemOf(2)), 70_000, LIMITS).items).toHaveLength(leftCount);
 });
 
+it('removes no address when a name outgrows the size of its answers', () => {
+  const all = Array.from({ length: 12 }, (_, at) => privateItem(at + 1));
+  const backends = knownOf([]);
+  for (const nowMs of [0, 100_000]) backends.applyAnswer(answerOf(...all.slice(0, 8)), nowMs, LIMITS);
+  expect(backends.applyAnswer(answerOf(...all.slice(4)), 110_000, LIMITS).items).toHaveLength(12);
+});
+
 it('does not take a rollback for subsets', () => {
   const apply = tracker();
   for (const octets of ['12', '12', '34', '34', '12']) apply(100_000, Array.from(octets, Number));

@@ -3,7 +3,7 @@
  * that is omitted stays until it fails, or until its delay has passed and the listed ones serve. Does no I/O.
  */
 import { type DiscoverConfig, REMOVE_AFTER_DEFAULT_MS } from '@flotilla/shared/schema';
-import { ABSENCE_GRACE_MAX_MS, ABSENCE_GRACE_RATIO, TTL_MARGIN_MS } from './limits.ts';
+import { ABSENCE_GRACE_MAX_MS, ABSENCE_GRACE_RATIO, CUT_ANSWER_MIN_COUNT, TTL_MARGIN_MS } from './limits.ts';
 import type { Answer, AnswerItem, Unresolved } from './lookup.ts';
 import { isReusable } from './reuse.ts';
 import type { DiscoveredItem } from './state/commands.ts';
@@ -137,6 +137,8 @@ export class KnownBackends {
     if (addresses === this.#lastAddresses) this.#isSteady ||= nowMs > this.#steadyFromMs;
     else this.#steadyFromMs = Math.max(this.#steadyFromMs, nowMs + ttlMs + TTL_MARGIN_MS);
     this.#lastAddresses = addresses;
+    // One more server can turn such a name into one with subsets.
+    if (answered.size >= CUT_ANSWER_MIN_COUNT) this.#isSteady = false;
   }
 
   /** After steady answers, an exchange is a rollback, unless another one follows soon. */

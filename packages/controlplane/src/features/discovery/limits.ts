@@ -21,6 +21,8 @@ export const FAILURE_LOOKUP_PAUSE_MS = 1_000;
  */
 export const ABSENCE_GRACE_RATIO = 3;
 export const ABSENCE_GRACE_MAX_MS = 1_800_000;
+/** An answer of this size may have been cut. The DNS of AWS returns at most this many addresses. */
+export const CUT_ANSWER_MIN_COUNT = 8;
 /** A cache rounds a TTL to seconds, so it may repeat an answer for this much longer. */
 export const TTL_MARGIN_MS = 1_000;
 /** A DNS name is reported as failing after this long without an answer. */
