@@ -45,7 +45,8 @@ const MEASURES = {
   h1: 'CPU µs per request',
   'h1-epoll': 'CPU µs per request',
   'small-epoll': 'CPU µs per request',
-  'low-load': 'CPU µs per request',
+  'paced-200': 'CPU µs per request',
+  'paced-2000': 'CPU µs per request',
   connections: 'CPU µs per connection',
   h2: 'CPU µs per request',
   grpc: 'CPU µs per call',
@@ -62,10 +63,14 @@ const LIMITS: Partial<Record<Measure, number>> = { h1: 1.07, 'h1-epoll': 1.07, '
 type Report = (measure: Measure, costs: readonly number[]) => void;
 
 const CONCURRENCY = 64;
-const LOW_LOAD = { connections: 10, perSecond: 1_000 };
+const PACED_CONNECTIONS = 10;
+/** The lower rate needs more time, to include the periodic work of a node in proportion. */
+const PACED = {
+  'paced-2000': { perSecond: 2_000, seconds: 3 },
+  'paced-200': { perSecond: 200, seconds: 10 },
+};
 const SECONDS = {
   requests: { warmUp: 6, measured: 3 },
-  lowLoad: { measured: 2 },
   // A younger node spends up to a fifth of its time on compiling, so its cost would depend on its exact age.
   idle: { warmUp: 30, measured: 15 },
   writes: { warmUp: 6, measured: 2 },
@@ -128,11 +133,11 @@ async function startNodes(
 }
 
 /** The nodes take no turns here, because requests would pile up during a pause and then share one wake-up. */
-async function lowLoadCost({ pid, port }: StartedNode): Promise<number> {
-  const { connections, perSecond } = LOW_LOAD;
+async function pacedCost({ pid, port }: StartedNode, name: keyof typeof PACED): Promise<number> {
+  const { perSecond, seconds } = PACED[name];
   const usedUs = startCpuClock(pid);
-  await paced(`http://127.0.0.1:${port}/shop/`, SECONDS.lowLoad.measured, connections, perSecond);
-  return usedUs() / (SECONDS.lowLoad.measured * perSecond);
+  await paced(`http://127.0.0.1:${port}/shop/`, seconds, PACED_CONNECTIONS, perSecond);
+  return usedUs() / (seconds * perSecond);
 }
 
 /** Returns each node's CPU time per request, after a warm-up. */
@@ -154,7 +159,7 @@ async function measureEpoll(testbed: Testbed, launchers: readonly string[], repo
 
 async function measureNodes(testbed: Testbed, launchers: readonly string[], report: Report): Promise<void> {
   const workloads = (['h1', 'connections', 'h2', 'grpc'] as const).filter(
-    (name) => wants(name, 'peak-memory') || (name === 'h1' && wants('low-load')),
+    (name) => wants(name, 'peak-memory') || (name === 'h1' && wants('paced-200', 'paced-2000')),
   );
   if (workloads.length === 0 && !wants('start-up')) return;
   const nodes = await startNodes(testbed, launchers);
@@ -162,10 +167,12 @@ async function measureNodes(testbed: Testbed, launchers: readonly string[], repo
   report('start-up', startUps);
   for (const name of workloads) {
     report(name, await requestCosts(nodes, name));
-    if (name !== 'h1' || !wants('low-load')) continue;
-    // Most of the code is compiled by now. The first run is the warm-up for the rest.
-    await Promise.all(nodes.map(lowLoadCost));
-    report('low-load', await Promise.all(nodes.map(lowLoadCost)));
+    if (name !== 'h1') continue;
+    for (const rate of (['paced-2000', 'paced-200'] as const).filter((each) => wants(each))) {
+      // Most of the code is compiled by now. The first run is the warm-up for the rest.
+      await Promise.all(nodes.map((node) => pacedCost(node, rate)));
+      report(rate, await Promise.all(nodes.map((node) => pacedCost(node, rate))));
+    }
   }
   const peaks = nodes.map(({ pid }) => residentMiB(pid, 'VmHWM'));
   report('peak-memory', peaks);

@@ -105,7 +105,7 @@ export async function resumedHandshakes(url: string, seconds: number, connection
 export async function paced(url: string, seconds: number, connections: number, perSecond: number): Promise<number> {
   const requests = Math.ceil((seconds * perSecond) / connections + 1) * connections;
   // Connections that start together would also send all their requests in bursts.
-  const staggered = [`-c${connections}`, '-r1', '--rate-period=1ms'];
+  const staggered = [`-c${connections}`, '-r1', `--rate-period=${Math.ceil(1_000 / perSecond)}ms`];
   const pace = [`-n${requests}`, `--rps=${perSecond / connections}`];
   const allUs = await durationsUs((log) => run(['h2load', '--h1', ...staggered, ...pace, log, url]));
   if (allUs.length !== requests) throw new Error(`h2load completed only ${allUs.length} of ${requests} requests`);
