@@ -181,6 +181,14 @@ export class AdaptivePool implements AvoidanceHost {
     return this.timeoutMs < Infinity && this.nowMs - (this.table[this.cell + POOL.firstGaveUpMs] as number) > MEMORY_MS;
   }
 
+  /**
+   * Whether a response excuses the late health checks of its backend. If clients give up and no limit holds requests
+   * back, only failed checks end a backlog of requests for which nobody waits.
+   */
+  get excusesLateChecks(): boolean {
+    return this.timeoutMs === Infinity || this.learnsLimit || this.pool.spec.upstream.maxConnections > 0;
+  }
+
   noteGaveUp(ageMs: number): void {
     const { table, cell, nowMs } = this;
     const isFirst = this.timeoutMs === Infinity;

@@ -301,7 +301,7 @@ export abstract class ObservedRequest implements SweptRequest, classes.ClassName
       if (this.#number > servedNumber) values[CONDITION.servedNumber] = servedNumber + 1;
       return;
     }
-    if (status < 500) values[CONDITION.respondedMs] = pool.nowMs;
+    if (status < 500) values[CONDITION.respondedMs] = pool.excusesLateChecks ? pool.nowMs : 0;
     if (sharedClockMs(this.#sentMs) > (values[CONDITION.workerSentMs] as number)) {
       values[CONDITION.workerSentMs] = sharedClockMs(this.#sentMs);
       values[CONDITION.stalledUntilMs] = 0;

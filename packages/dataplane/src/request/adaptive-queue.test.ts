@@ -1,4 +1,5 @@
 /** Tests how requests wait at the limits of an adaptive pool, and in which order they are served. */
+import { CONDITION } from '@flotilla/shared';
 import { describe, expect, test } from 'vitest';
 import { AdaptiveSite, type SiteOptions, until } from '../testing/adaptive-site.ts';
 import { rawClient, type RawPeer } from '../testing/raw-tcp.ts';
@@ -87,6 +88,27 @@ test.each<[string, SiteOptions, Call]>([
   const { site } = await fullSite(options);
   expect([(await site.open({ ...call, path: '/hold' })).arrival.isOpen, site.waitingCount]).toEqual([true, 0]);
 });
+
+test.each([
+  [false, false, true],
+  [false, true, false],
+  [true, true, true],
+])(
+  'with learnLimit %s and a client that gives up (%s), a response excuses late checks: %s',
+  async (learnLimit, leaves, isExcused) => {
+    const site = await AdaptiveSite.start({ count: 1, clientProtocol: 'h2c', pool: { learnLimit } });
+    site.serve = (arrival) => site.render(arrival);
+    await site.callMany(4);
+    site.serve = () => {};
+    const [patient, other] = [await site.open(), await site.open()];
+    site.pass(3_000);
+    if (leaves) other.leave();
+    await until('the departure', () => site.inFlightCount === (leaves ? 1 : 2));
+    patient.arrival.respond();
+    await patient.result;
+    expect(site.proxy.backend('app', 'b1').runtime.record.get(CONDITION.respondedMs) > 0).toBe(isExcused);
+  },
+);
 
 test('a flood of writes does not make reads wait', async () => {
   const { site } = await fullSite();

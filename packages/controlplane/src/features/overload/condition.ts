@@ -7,7 +7,7 @@ export interface BackendCondition {
   readonly avoided: AvoidReason | null;
   /** The most requests that this node lets it have pending because it has no free worker, or null. */
   readonly limit: number | null;
-  /** The time since one of its workers last began a response that was no failure. Infinity if it never has. */
+  /** The time since one of its workers last began a response that was no failure. Infinity if none excuses a late check. */
   readonly sinceResponseMs: number;
 }
 
