@@ -25,8 +25,11 @@ export interface FeatureHooks {
   readonly problemsDigest?: () => string | undefined;
   /** The latest traffic sample, which peers fetch with their readiness checks. */
   readonly recentLoad?: () => RecentLoad | null;
-  /** Called once the log store is open, before any entry is applied. Creates the feature's background tasks. */
-  readonly attach?: (member: Member) => MemberHooks;
+  /**
+   * Called once the log store is open, before any entry is applied. Creates the feature's background tasks. Those that
+   * not every cluster needs belong in `whileConfigured`.
+   */
+  readonly attach?: (member: Member) => MemberHooks | readonly MemberHooks[];
   /** Called when the control thread stops, after the member was closed. */
   readonly close?: () => void;
 }

@@ -15,7 +15,6 @@ export interface LeaderTasksOptions {
 
 export class LeaderTasks {
   readonly #options: LeaderTasksOptions;
-  readonly #tasks: readonly LeaderTask[];
   readonly #stopTimer: () => void;
   #busy = false;
   #lastTickMs = -Infinity;
@@ -27,12 +26,6 @@ export class LeaderTasks {
 
   constructor(options: LeaderTasksOptions) {
     this.#options = options;
-    const tasks: LeaderTask[] = [
-      { phase: 'time', run: () => this.#tick() },
-      { phase: 'time', run: () => this.#raiseLevel() },
-      ...options.hooks.flatMap((hooks) => hooks.leaderTasks ?? []),
-    ];
-    this.#tasks = LEADER_PHASES.flatMap((current) => tasks.filter(({ phase = 'maintenance' }) => phase === current));
     this.#stopTimer = alignedInterval(LIVENESS_CHECK_MS, () => this.run());
   }
 
@@ -64,7 +57,7 @@ export class LeaderTasks {
   async #round(): Promise<void> {
     const { host, log } = this.#options;
     if (!(await this.#catchUp())) return;
-    for (const task of this.#tasks) {
+    for (const task of this.#tasks()) {
       if (host.status().role !== 'leader') return;
       try {
         await task.run(this.#leaderSinceMs);
@@ -72,6 +65,17 @@ export class LeaderTasks {
         logTaskFailure(log, error, 'a leader task failed');
       }
     }
+  }
+
+  /** The list changes when the condition of a feature begins or ends. */
+  #tasks(): LeaderTask[] {
+    const tasks: LeaderTask[] = [
+      { phase: 'time', run: () => this.#tick() },
+      { phase: 'time', run: () => this.#raiseLevel() },
+      ...this.#options.hooks.flatMap((hooks) => hooks.leaderTasks ?? []),
+    ];
+    const rank = ({ phase = 'maintenance' }: LeaderTask): number => LEADER_PHASES.indexOf(phase);
+    return tasks.sort((a, b) => rank(a) - rank(b));
   }
 
   /** A new leader may still be applying committed entries. Decisions based on that partial state could undo them. */

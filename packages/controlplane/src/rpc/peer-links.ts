@@ -80,7 +80,7 @@ export class PeerLinks {
     const path = `/v1/links/${name}`;
     const peers = new Map<string, Peer>();
     this.#channels.set(path, peers);
-    const stopChecks = alignedInterval(CHECK_MS, () => peers.forEach(({ link }) => link?.check()));
+    let stopChecks: (() => void) | undefined;
     let isClosed = false;
     const setPeers = (ids: readonly string[]): void => {
       for (const peer of peers.values()) {
@@ -94,6 +94,12 @@ export class PeerLinks {
         peers.set(id, peer);
         this.#dialLater(peer);
       }
+      if (peers.size > 0) {
+        stopChecks ??= alignedInterval(CHECK_MS, () => peers.forEach(({ link }) => link?.check()));
+      } else {
+        stopChecks?.();
+        stopChecks = undefined;
+      }
     };
     return {
       connect: setPeers,
@@ -101,7 +107,6 @@ export class PeerLinks {
       delayMs: (id) => peers.get(id)?.link?.delayMs ?? 0,
       close: () => {
         isClosed = true;
-        stopChecks();
         setPeers([]);
       },
     };

@@ -13,7 +13,7 @@ import type { Issuer } from './issuer.ts';
 import type { AccountJob } from './job.ts';
 import { ACCOUNT_FORWARD_MAX_MS } from './limits.ts';
 
-export function accountRoutes(app: FastifyInstance, api: ApiContext, issuerOf: () => Issuer | undefined): void {
+export function accountRoutes(app: FastifyInstance, api: ApiContext, issuerOf: () => Promise<Issuer | null>): void {
   async function onLeader<T>(request: FastifyRequest, change: (jobFor: (account: string) => AccountJob) => Promise<T>) {
     const host = api.host();
     const level = commandLevel('acme.key-begin');
@@ -23,8 +23,8 @@ export function accountRoutes(app: FastifyInstance, api: ApiContext, issuerOf: (
     }
     const { role, leader } = host.status();
     if (leader === null) throw noLeaderError(host);
-    const issuer = issuerOf();
-    if (role === 'leader' && issuer !== undefined) {
+    const issuer = role === 'leader' ? await issuerOf() : null;
+    if (issuer !== null) {
       const { author, source } = conditions(request, host, () => true);
       return issuer.withoutOrders(change, (draft) => host.propose({ ...draft, author, source }));
     }

@@ -15,7 +15,7 @@ import { ACCOUNT_CHANGE_MAX_MS, CLEANUP_RETRY_MS, JOBS_MAX_COUNT, PAUSE_MS } fro
 import { OrderAttempt } from './order.ts';
 import { fetchSchedule } from './renewal.ts';
 import { isObsolete } from './state/entries.ts';
-import { accountId, serverOf, settingsOf } from './state/reads.ts';
+import { accountId, nextAttemptMs, serverOf, settingsOf } from './state/reads.ts';
 import type { AcmeCertificateRow, IssuedCertificate } from './state/tables.ts';
 
 export interface IssuerOptions extends JobServices {
@@ -254,11 +254,6 @@ function namesOf(state: ReadonlyState, { task, id, row }: Due): string[] {
   if (task === 'clean') return (state.acmeRecords.get(id) ?? []).map(({ name }) => name);
   const acme = settingsOf(state, row);
   return task === 'check' || acme === undefined ? [] : recordNamesOf(acme);
-}
-
-/** The log time before which neither the certificate's backoff nor its account allows an attempt. */
-export function nextAttemptMs(state: ReadonlyState, row: AcmeCertificateRow, acme: AcmeConfig): number {
-  return Math.max(row.nextAttemptMs, state.acmeAccounts.get(accountId(acme))?.pausedUntilMs ?? 0);
 }
 
 /** Certificates that keep failing must not delay the others. Thousands of new ones must not delay a renewal. */

@@ -6,9 +6,8 @@ import Type from 'typebox';
 import { conditions, fresh, list, NoQuery, ReadQuery } from '../../api/exchange.ts';
 import { addRoute } from '../../api/route.ts';
 import type { NodeServices } from '../../node/feature.ts';
-import { nextAttemptMs } from './issuer.ts';
 import { servesChallenges } from './served.ts';
-import { blockedUntil, certificateId } from './state/reads.ts';
+import { blockedUntil, certificateId, nextAttemptMs } from './state/reads.ts';
 import { acmeViews, dateOf, withKeyCheck } from './views.ts';
 
 const ServedQuery = closed({

@@ -7,10 +7,9 @@ import { type Finding, WORK_GRACE_MS } from '../../node/finding.ts';
 import { type Keyring, sealedWith } from '../../secrets/keyring.ts';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import { servedCertificate } from '../configuration/state/index.ts';
-import { nextAttemptMs } from './issuer.ts';
 import { WARNINGS_MAX_COUNT } from './limits.ts';
 import { isOverdue } from './renewal.ts';
-import { accountId, certificateId, settingsOf } from './state/reads.ts';
+import { accountId, certificateId, nextAttemptMs, settingsOf } from './state/reads.ts';
 import type { AcmeCertificateRow } from './state/tables.ts';
 
 const iso = (ms: number): string => new Date(ms).toISOString();

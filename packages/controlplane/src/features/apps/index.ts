@@ -4,6 +4,7 @@
  */
 import type { Feature } from '../../node/feature.ts';
 import { findingOf } from '../../node/finding.ts';
+import { whileConfigured } from '../../node/while-configured.ts';
 import { configContext } from '../configuration/index.ts';
 import { providedRivals, takenHosts } from './rivals.ts';
 import { appRoutes } from './routes.ts';
@@ -19,15 +20,19 @@ export const apps: Feature = (services) => ({
     return state.apps.size + state.scopedItems.size === 0 ? undefined : import('./cluster-file.ts');
   },
   loadAppGate: async () => (services.api.host().state.appClaims.size === 0 ? undefined : import('./gate.ts')),
-  attach({ host }) {
+  attach(member) {
+    const { host } = member;
     let nextMs = 0;
     const run = async (): Promise<void> => {
-      if (host.state.appClaims.size === 0 || host.state.certificates.size === 0 || performance.now() < nextMs) return;
+      if (performance.now() < nextMs) return;
       nextMs = performance.now() + RETIRE_EVERY_MS;
       const draft = (await import('./retire.ts')).retirement(host.state);
       if (draft !== null) await host.proposeOwn(draft);
     };
-    return { leaderTasks: [{ run }] };
+    return whileConfigured(member, {
+      when: ({ appClaims, certificates }) => appClaims.size > 0 && certificates.size > 0,
+      start: () => ({ leaderTasks: [{ run }] }),
+    });
   },
   clusterFindings: (state) => [
     ...takenHosts(state),

@@ -20,7 +20,7 @@ it('enforces the blocks of a snapshot, and no longer those that it lacks', async
   const host = { state: stateWith(lifted) };
   const publisher = { retain: (update: BlocksUpdate) => updates.push(update) };
   const member = { host, tasks: { caughtUp: true }, options: { publisher }, provide: () => undefined };
-  const hooks = blocks({} as NodeServices).attach!(member as unknown as Member);
+  const hooks = [blocks({} as NodeServices).attach!(member as unknown as Member)].flat()[0]!;
   onTestFinished(() => hooks.close?.());
   const blockedIn = ({ memory }: BlocksUpdate): string[] =>
     [lifted, added].filter(

@@ -3,6 +3,8 @@
  * @dependsOn configuration, health, locks, providers
  */
 import type { Feature } from '../../node/feature.ts';
+import type { MemberHooks } from '../../node/member-hooks.ts';
+import { whileConfigured } from '../../node/while-configured.ts';
 import { ProviderRunner } from '../providers/index.ts';
 import { DnsProvider } from './dns-provider.ts';
 import { DnsStore } from './dns-store.ts';
@@ -28,8 +30,12 @@ export const discovery: Feature = ({ api, gate, log, peerLinks, publisher }) => 
       runner.start();
       provider.poll();
     };
-    return {
-      onNodeRound: () => reports.connect(),
+    const connect = (): void => reports.connect();
+    const links = whileConfigured(member, {
+      when: ({ discoveries }) => discoveries.size > 0,
+      start: () => ({ onNodeRound: connect, close: connect }),
+    });
+    const hooks: MemberHooks = {
       leaderTasks: [{ phase: 'providers', run }],
       watchEvents: ({ notices: { discovered = [] } }) => discovered.map((data) => ({ type: 'discovery', data })),
       close() {
@@ -37,5 +43,6 @@ export const discovery: Feature = ({ api, gate, log, peerLinks, publisher }) => 
         runner.stop();
       },
     };
+    return [hooks, links];
   },
 });

@@ -28,9 +28,10 @@ export class GuardLoop {
   readonly #node: NodeServices;
   readonly #host: ClusterHost;
   readonly #readOwn: (cursor: string) => NodeReports;
-  #timer: NodeJS.Timeout | null = null;
+  readonly #timer = setInterval(() => this.#round(), POLL_MS);
+  /** Runs after the proxy threads have got the change, so that their counts start with it. */
+  readonly #firstRound = setImmediate(() => this.#round());
   #term: Term | null = null;
-  #isClosed = false;
 
   constructor(node: NodeServices, host: ClusterHost, readOwn: (cursor: string) => NodeReports) {
     this.#node = node;
@@ -38,25 +39,9 @@ export class GuardLoop {
     this.#readOwn = readOwn;
   }
 
-  /** Starts or stops the loop. Call it whenever the state has changed. */
-  reconcile(): void {
-    if (this.#isClosed || this.#host.state.guardedChanges.size === 0) this.#stop();
-    else if (this.#timer === null) {
-      this.#timer = setInterval(() => this.#round(), POLL_MS);
-      // After the proxy threads have got the change, so that their counts start with it.
-      setImmediate(() => this.#timer && this.#round());
-    }
-  }
-
   close(): void {
-    this.#isClosed = true;
-    this.#stop();
-  }
-
-  #stop(): void {
-    clearInterval(this.#timer ?? undefined);
-    this.#timer = null;
-    this.#term = null;
+    clearInterval(this.#timer);
+    clearImmediate(this.#firstRound);
   }
 
   #round(): void {

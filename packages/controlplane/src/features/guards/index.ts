@@ -5,6 +5,7 @@
 import { HARM_KINDS } from '@flotilla/shared/schema';
 import { type Family, sample } from '../../metrics/exposition.ts';
 import type { Feature } from '../../node/feature.ts';
+import { whileConfigured } from '../../node/while-configured.ts';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import { guardFindings } from './findings.ts';
 import { GuardLoop } from './guard-loop.ts';
@@ -43,11 +44,11 @@ export const guards: Feature = (node) => {
     routes: (app) => guardRoutes(app, node, readOwn),
     metrics: (member) => families(member?.host.state),
     clusterFindings: guardFindings,
-    attach({ host }) {
-      const loop = new GuardLoop(node, host, readOwn);
-      const reconcile = (): void => loop.reconcile();
-      return { start: reconcile, onChange: reconcile, onRestore: reconcile, close: () => loop.close() };
-    },
+    attach: (member) =>
+      whileConfigured(member, {
+        when: ({ guardedChanges }) => guardedChanges.size > 0,
+        start: () => new GuardLoop(node, member.host, readOwn),
+      }),
   };
 };
 

@@ -5,6 +5,8 @@
 import { FlotillaError, type SiteChoice } from '@flotilla/shared';
 import type { Feature } from '../../node/feature.ts';
 import type { Member } from '../../node/member.ts';
+import { whileConfigured } from '../../node/while-configured.ts';
+import { steeringOf } from '../configuration/state/index.ts';
 import { sharedDigest } from '../steering/index.ts';
 import { siteRoutes } from './routes.ts';
 import { Sites } from './sites.ts';
@@ -38,17 +40,26 @@ export const sites: Feature = (node) => {
       const service = new Sites(node, member);
       member.provide('sites', service);
       member.service('steering').dns.setSites(service);
-      return {
-        onRouting(snapshot, removed) {
-          service.paths.update(snapshot, removed);
-          if (snapshot.secrets) service.setSecrets(snapshot.secrets);
+      const reconcile = (): void => void service.watcher();
+      return [
+        {
+          onRouting(snapshot, removed) {
+            service.paths.update(snapshot, removed);
+            if (snapshot.secrets) service.setSecrets(snapshot.secrets);
+          },
+          stop: () => service.close(),
         },
-        leaderTasks: [{ run: () => service.retryOrders() }],
-        onNodeRound: () => void service.watcher(),
-        nodeTasks: [() => service.store()],
-        findings: () => service.findings(),
-        stop: () => service.close(),
-      };
+        whileConfigured(member, {
+          when: (state) => steeringOf(state).site !== undefined,
+          start: () => ({
+            leaderTasks: [{ run: () => service.retryOrders() }],
+            onNodeRound: reconcile,
+            nodeTasks: [() => service.store()],
+            findings: () => service.findings(),
+            close: reconcile,
+          }),
+        }),
+      ];
     },
   };
 };

@@ -5,6 +5,8 @@
 import type { Feature, NodeServices } from '../../node/feature.ts';
 import { movesTraffic } from '../../node/learner-flush.ts';
 import { affectsReadiness, type Member } from '../../node/member.ts';
+import type { MemberHooks } from '../../node/member-hooks.ts';
+import { whileConfigured } from '../../node/while-configured.ts';
 import type { Changes, ReadonlyState } from '../../state-machine/index.ts';
 import { activeSteering } from '../configuration/state/index.ts';
 import { LocalDns } from './dns/local.ts';
@@ -55,7 +57,11 @@ export const steering: Feature = (node) => ({
     member.provide('steering', controller);
     const addressFindings = new AddressFindings(member, { ...node.api, steering: () => controller }, node.log);
     member.provide('addressFindings', addressFindings);
-    return {
+    const polling = whileConfigured(member, {
+      when: () => controller.isNeeded,
+      start: () => ({ close: controller.startPolling() }),
+    });
+    const hooks: MemberHooks = {
       onChange(changes) {
         if (changes.config) controller.portFeed.invalidate();
         notifyHolders(member, changes.notices.leases ?? []);
@@ -87,6 +93,7 @@ export const steering: Feature = (node) => ({
       flush: (withinMs) => controller.flush(withinMs),
       stop: () => controller.close(),
     };
+    return [polling, hooks];
   },
 });
 

@@ -54,7 +54,7 @@ interface Times {
 export class Renewals {
   readonly #options: RenewalsOptions;
   readonly keepAlives: KeepAliveLink;
-  #stopTimer: () => void;
+  #stopTimer: (() => void) | undefined;
   #everyMs = RENEW_EVERY_MS;
   #logEveryMs = RENEW_EVERY_MS;
   /** Keyed by fencing token. */
@@ -79,15 +79,20 @@ export class Renewals {
       onLost: (tokens) => this.#noteLost(tokens),
       log,
     });
-    this.#stopTimer = alignedInterval(RENEW_EVERY_MS, () => {
-      if (!usesAddresses(host.state)) return;
+  }
+
+  /** Renewals begin as soon as there is an address, and continue until `close`. */
+  start(): void {
+    if (this.#isClosed) return;
+    this.#stopTimer ??= alignedInterval(RENEW_EVERY_MS, () => {
+      if (!usesAddresses(this.#options.host.state)) return;
       this.#restartTimer();
       this.renew();
     });
   }
 
   #restartTimer(): void {
-    this.#stopTimer();
+    this.#stopTimer?.();
     const timer = setInterval(() => {
       if (this.#isRoutine()) {
         this.keepAlives.repeat();
@@ -147,7 +152,7 @@ export class Renewals {
 
   close(): Promise<void> {
     this.#isClosed = true;
-    this.#stopTimer();
+    this.#stopTimer?.();
     return this.keepAlives.close();
   }
 

@@ -59,7 +59,6 @@ export class Steering {
   readonly session = randomBytes(INCARNATION_BYTES).toString('hex');
   readonly handicaps: Handicaps = { unreachable: [], lackingCount: 0 };
   readonly #options: SteeringOptions;
-  readonly #stopTimer: () => void;
   readonly #takeover: EarlyTakeover;
   /** Runs only while the kernel engine serves listeners, because it wakes the thread often. */
   #takeoverTimer: NodeJS.Timeout | undefined;
@@ -122,8 +121,19 @@ export class Steering {
         options.log.info({ addresses }, 'steering: the holder is unresponsive; the kernel engine takes over early');
       },
     });
-    // The plan depends on log time, which advances without a change notification.
-    this.#stopTimer = alignedInterval(STEERING_CHECK_MS, () => this.#poll());
+  }
+
+  /** An agent runs until the node stops. Any lease may be that of a removed address, and a search would slow writes. */
+  get isNeeded(): boolean {
+    const { state } = this.#options.host;
+    const { addresses, dns } = activeSteering(state);
+    return this.#port !== null || addresses.length > 0 || dns !== null || state.leases.size > 0;
+  }
+
+  /** The plan depends on log time, which advances without a change notification. Returns a function that stops. */
+  startPolling(): () => void {
+    this.#renewals.start();
+    return alignedInterval(STEERING_CHECK_MS, () => this.#poll());
   }
 
   /** The latest status of the steering agent, or null if it has not reported. */
@@ -256,7 +266,6 @@ export class Steering {
   async close(): Promise<void> {
     this.#isClosed = true;
     this.portFeed.close();
-    this.#stopTimer();
     this.#watchHolders(false);
     const port = this.#port;
     this.#port = null;

@@ -4,6 +4,7 @@
  */
 import type { Feature } from '../../node/feature.ts';
 import type { Finding } from '../../node/finding.ts';
+import { whileConfigured } from '../../node/while-configured.ts';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import { KnownTokens } from './known-tokens.ts';
 import { tokenRoutes } from './routes.ts';
@@ -21,11 +22,16 @@ export const tokens: Feature = ({ api, credentials }) => {
     routes: (app) => tokenRoutes(app, { ...api, known, hasFileTokens: () => credentials.current.tokens.length > 0 }),
     findToken: (hash) => known.find(api.host().state, hash),
     clusterFindings: expiringTokens,
-    attach: ({ host }) => ({
-      onChange: ({ notices }) => notices.tokens && known.follow(host.state),
-      onRestore: () => known.follow(host.state),
-      onNodeRound: () => known.endExpired(),
-    }),
+    attach: (member) => [
+      {
+        onChange: ({ notices }) => notices.tokens && known.follow(member.host.state),
+        onRestore: () => known.follow(member.host.state),
+      },
+      whileConfigured(member, {
+        when: ({ apiTokens }) => apiTokens.size > 0,
+        start: () => ({ onNodeRound: () => known.endExpired() }),
+      }),
+    ],
   };
 };
 

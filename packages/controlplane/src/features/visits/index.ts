@@ -9,7 +9,9 @@ import Type from 'typebox';
 import { callerOf, idParameter, NoQuery } from '../../api/exchange.ts';
 import { addRoute } from '../../api/route.ts';
 import type { Feature } from '../../node/feature.ts';
-import { Visits } from './visits.ts';
+import { whileConfigured } from '../../node/while-configured.ts';
+import { singleAddresses } from '../steering/state/index.ts';
+import type { Visits } from './visits.ts';
 
 const STANDBYS_TIMEOUT_MS = 6_000;
 const STANDBYS_SCHEMA = {
@@ -45,14 +47,22 @@ export const visits: Feature = (node) => {
           })) as ApiResponse<'POST /v1/steering/standbys'>;
         },
       ),
-    attach(member) {
-      const created = (attached = new Visits(node, member));
-      return {
-        onRouting: (snapshot, removed) => created.targets.update(snapshot, removed),
-        onNodeRound: () => created.onRound(),
-        findings: () => created.findings(),
-        close: () => created.close(),
-      };
-    },
+    attach: (member) =>
+      whileConfigured(member, {
+        when: (state) => attached?.hasAddresses === true || singleAddresses(state).length > 0,
+        load: () => import('./visits.ts'),
+        start(code) {
+          const created = (attached = new code.Visits(node, member));
+          return {
+            onRouting: (snapshot, removed) => created.targets.update(snapshot, removed),
+            onNodeRound: () => created.onRound(),
+            findings: () => created.findings(),
+            close() {
+              created.close();
+              attached = undefined;
+            },
+          };
+        },
+      }),
   };
 };

@@ -98,9 +98,14 @@ export class Visits {
     });
   }
 
+  /** Stays true until a round has withdrawn everything that concerns the last address. */
+  get hasAddresses(): boolean {
+    return this.#pathsKey !== '';
+  }
+
   onRound(): void {
     const { state, nodeId } = this.#member.host;
-    if (!this.#member.opened || (this.#pathsKey === '' && singleAddresses(state).length === 0)) return;
+    if (!this.#member.opened) return;
     this.#connect();
     this.#readPaths();
     if (this.#isVisiting) {

@@ -88,3 +88,8 @@ export function storedKeys(state: ReadonlyState): StoredKey[] {
     ...Array.from(state.acmeInterims.entries(), ([, interim]) => ({ ...interim, isUsed: true })),
   ].filter(({ keyPem }) => keyPem !== '');
 }
+
+/** The log time before which neither the certificate's backoff nor its account allows an attempt. */
+export function nextAttemptMs(state: ReadonlyState, row: AcmeCertificateRow, acme: AcmeConfig): number {
+  return Math.max(row.nextAttemptMs, state.acmeAccounts.get(accountId(acme))?.pausedUntilMs ?? 0);
+}
