@@ -17,7 +17,7 @@ it("reports a pause under Flotilla's name and those of prom-client", async () =>
   for (const name of ['min', 'max', 'mean', 'stddev', 'p50', 'p90', 'p99'])
     expect(empty(`nodejs_eventloop_lag_${name}_seconds`), name).toBe(0);
   await waitFor('a delay', () => {
-    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 200);
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 400);
     return loop.meanMs > 50;
   });
   const paused = await scrape();

@@ -1,15 +1,14 @@
 /** Measures the delay of this thread's event loop, and reports it under Flotilla's name and those of prom-client. */
-import { monitorEventLoopDelay } from 'node:perf_hooks';
+import { createHistogram, type Histogram } from 'node:perf_hooks';
+import { alignedInterval } from '@flotilla/shared/runtime';
 import { collectDefaultMetrics, Gauge, type Registry } from 'prom-client';
 
-/** Each sample wakes the thread, and may miss this much of a pause. It equals the interval of Raft's heartbeats. */
-const RESOLUTION_MS = 100;
+/** A sample may miss this much of a pause. Samples use the shared timer, because more of them would each wake the thread. */
+const RESOLUTION_MS = 250;
 /** prom-client's own monitor cannot be turned off, and would wake the thread 100 times a second. */
 const UNUSED_RESOLUTION_MS = 86_400_000;
 const NS_PER_MS = 1e6;
 const QUANTILES = [0.5, 0.99, 1];
-
-type Histogram = ReturnType<typeof monitorEventLoopDelay>;
 
 /** The gauges `nodejs_eventloop_lag_*_seconds` of prom-client, with the sample that each reports. */
 const STATISTICS: readonly (readonly [name: string, help: string, sampleNs: (histogram: Histogram) => number])[] = [
@@ -22,7 +21,8 @@ const STATISTICS: readonly (readonly [name: string, help: string, sampleNs: (his
 ];
 
 export class EventLoopDelay {
-  readonly #histogram = monitorEventLoopDelay({ resolution: RESOLUTION_MS });
+  readonly #histogram = createHistogram();
+  readonly #stopSampling: () => void;
   readonly #quantiles: Gauge;
   readonly #deviation: Gauge;
   readonly #statistics: readonly { readonly gauge: Gauge; readonly sampleNs: (histogram: Histogram) => number }[];
@@ -44,7 +44,9 @@ export class EventLoopDelay {
       registers,
       labelNames: ['quantile'],
     });
-    this.#histogram.enable();
+    // The histogram accepts only positive integers.
+    const record = (lateMs: number): void => this.#histogram.record(Math.floor(lateMs * NS_PER_MS) + 1);
+    this.#stopSampling = alignedInterval(RESOLUTION_MS, record);
   }
 
   /** The mean since the last call of `collect`. */
@@ -63,11 +65,11 @@ export class EventLoopDelay {
   }
 
   close(): void {
-    this.#histogram.disable();
+    this.#stopSampling();
   }
 }
 
-/** A sample includes the sampling interval. The mean of an empty histogram is NaN. */
+/** The mean of an empty histogram is NaN. */
 function delayMs(sampleNs: number): number {
-  return Math.max(0, sampleNs / NS_PER_MS - RESOLUTION_MS) || 0;
+  return sampleNs / NS_PER_MS || 0;
 }

@@ -70,7 +70,7 @@ it('runs a fixed number of periodic tasks without configuration, and loads no op
     aligned: await countCalls('runtime/aligned-interval.ts', 'alignedInterval'),
     own: intervals.filter((timer) => !timer._destroyed).length,
   };
-  expect(counts, 'put new periodic work into whileConfigured').toEqual({ aligned: 11, own: 2 });
+  expect(counts, 'put new periodic work into whileConfigured').toEqual({ aligned: 12, own: 2 });
   expect(loaded()).toEqual([]);
 });
 

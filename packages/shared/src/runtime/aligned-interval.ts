@@ -8,7 +8,7 @@ const STEP_MS = 250;
 
 interface Task {
   readonly everySteps: number;
-  readonly run: () => void;
+  readonly run: (lateMs: number) => void;
 }
 
 const tasks = new Set<Task>();
@@ -16,9 +16,10 @@ let timer: NodeJS.Timeout | undefined;
 
 /**
  * Calls `run` every `everyMs`, which must be a multiple of 250, and returns a function that stops it. The first call
- * may come sooner. After a pause of the thread, missed calls are merged into one.
+ * may come sooner. After a pause of the thread, missed calls are merged into one. `run` gets the time by which the
+ * timer was late.
  */
-export function alignedInterval(everyMs: number, run: () => void): () => void {
+export function alignedInterval(everyMs: number, run: (lateMs: number) => void): () => void {
   const everySteps = everyMs / STEP_MS;
   if (!Number.isInteger(everySteps) || everySteps < 1) throw new RangeError(`${everyMs} is no multiple of ${STEP_MS}`);
   const task = { everySteps, run };
@@ -40,8 +41,9 @@ function waitAfter(previous: number): void {
   const delayMs = Math.max(0, Math.ceil((previous + 1) * STEP_MS - performance.now()));
   timer = setTimeout(() => {
     // Timers may fire a millisecond early.
-    const step = Math.max(previous + 1, Math.floor(performance.now() / STEP_MS));
+    const lateMs = Math.max(0, performance.now() - (previous + 1) * STEP_MS);
+    const step = previous + 1 + Math.floor(lateMs / STEP_MS);
     waitAfter(step);
-    for (const { everySteps, run } of tasks) if (step - (step % everySteps) > previous) run();
+    for (const { everySteps, run } of tasks) if (step - (step % everySteps) > previous) run(lateMs);
   }, delayMs);
 }
