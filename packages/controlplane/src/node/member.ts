@@ -58,6 +58,8 @@ export class Member {
   readonly tasks: NodeTasks;
   readonly leaderTasks: LeaderTasks;
   readonly #services: Partial<MemberServices> = {};
+  /** Few features have this hook, and each poll and round calls it. */
+  readonly #conditions: readonly (() => NodeConditions)[];
   readonly #drain: LocalDrain;
   readonly #stopWorkChecks: () => void;
   /** Raft addresses by replica, as learned from a join response or from other members. */
@@ -97,6 +99,7 @@ export class Member {
     });
     this.#drain = new LocalDrain(publisher);
     const hooks = (this.hooks = options.attach(this));
+    this.#conditions = hooks.flatMap(({ conditions }) => conditions ?? []);
     this.tasks = new NodeTasks({ host, hooks, log, onRound: () => this.#onRound() });
     this.leaderTasks = new LeaderTasks({ host, hooks, log });
     // After a stall of this thread, the leader's heartbeats are still in the sockets. They must be read first.
@@ -153,7 +156,7 @@ export class Member {
 
   /** Combines the conditions of all features. */
   conditions(): Required<NodeConditions> {
-    const all = this.hooks.flatMap((hooks) => hooks.conditions?.() ?? []);
+    const all = this.#conditions.map((read) => read());
     return {
       notFound: () => all.flatMap(({ notFound }) => notFound?.() ?? []),
       listenerErrors: all.flatMap(({ listenerErrors }) => listenerErrors ?? []),

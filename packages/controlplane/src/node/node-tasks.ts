@@ -15,6 +15,8 @@ export interface NodeTasksOptions {
 
 export class NodeTasks {
   readonly #options: NodeTasksOptions;
+  readonly #roundHooks: readonly MemberHooks[];
+  readonly #taskHooks: readonly MemberHooks[];
   readonly #stopTimer: () => void;
   #busy = false;
   #again = false;
@@ -23,6 +25,9 @@ export class NodeTasks {
 
   constructor(options: NodeTasksOptions) {
     this.#options = options;
+    // An idle thread has cold caches, so a round does not touch the hooks of features that take no part in it.
+    this.#roundHooks = options.hooks.filter((hooks) => 'onNodeRound' in hooks);
+    this.#taskHooks = options.hooks.filter((hooks) => 'nodeTasks' in hooks);
     this.#stopTimer = alignedInterval(NODE_TASKS_MS, () => this.run());
   }
 
@@ -53,7 +58,7 @@ export class NodeTasks {
 
   async #round(): Promise<void> {
     const { host, hooks, onRound, log } = this.#options;
-    for (const feature of hooks) feature.onNodeRound?.();
+    for (const feature of this.#roundHooks) feature.onNodeRound?.();
     onRound();
     const status = host.status();
     const isMember = replicasOf(status.conf).includes(status.self);
@@ -73,7 +78,7 @@ export class NodeTasks {
         // The read may have revealed a removal, which an announcement would partly undo.
         if (!replicasOf(host.status().conf).includes(status.self)) return;
       }
-      for (const task of hooks.flatMap((feature) => feature.nodeTasks ?? [])) {
+      for (const task of this.#taskHooks.flatMap((feature) => feature.nodeTasks ?? [])) {
         try {
           await task();
         } catch (error) {
