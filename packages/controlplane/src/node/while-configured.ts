@@ -1,8 +1,8 @@
 /** Runs the background part of a feature only while its condition holds, so that an unused feature costs nothing. */
+import { errorText } from '@flotilla/shared';
 import type { ReadonlyState } from '../state-machine/index.ts';
 import type { MemberHooks } from './member-hooks.ts';
 import type { Member } from './member.ts';
-import { logTaskFailure } from './task-failure.ts';
 
 /** `onRouting` first gets the whole current snapshot. `close` is called when the condition ends or the member closes. */
 type Part = Pick<MemberHooks, 'onRouting' | 'onNodeRound' | 'nodeTasks' | 'leaderTasks' | 'findings' | 'close'>;
@@ -23,6 +23,7 @@ export function whileConfigured<Code = void>(member: Member, { when, load, start
   let loaded = load === undefined ? { code: undefined as Code } : null;
   let part: Part | null = null;
   let [isLoading, isClosed] = [false, false];
+  let loggedReason = '';
 
   function reconcile(): void {
     if (isClosed || !when(member.host.state)) {
@@ -45,7 +46,14 @@ export function whileConfigured<Code = void>(member: Member, { when, load, start
       // The round that followed the change came too early for this part.
       if (part?.leaderTasks !== undefined) member.leaderTasks.run();
     } catch (error) {
-      logTaskFailure(member.options.log, error, 'cannot start a feature; trying again after the next log entry');
+      // Each log entry causes another attempt, so only a new reason is logged.
+      const reason = errorText(error);
+      if (reason !== loggedReason)
+        member.options.log.error(
+          { reason },
+          'cannot start a feature; if the installation has changed, restart this node',
+        );
+      loggedReason = reason;
     }
     isLoading = false;
   }
