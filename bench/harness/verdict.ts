@@ -5,7 +5,7 @@ export const LIMIT = 1.05;
 /** The 95th percentile of Student's t, from one degree of freedom upward. The last is on the safe side for more. */
 const T_95 = [6.314, 2.92, 2.353, 2.132, 2.015, 1.943, 1.895, 1.86, 1.833, 1.812, 1.796, 1.782, 1.771, 1.761];
 
-export type Verdict = 'pass' | 'loss' | 'inconclusive';
+export type RatioVerdict = 'pass' | 'loss' | 'inconclusive';
 
 export interface Estimate {
   /** The geometric mean. */
@@ -13,7 +13,7 @@ export interface Estimate {
   /** Each bound holds with a confidence of 95 %. They are NaN for a single ratio. */
   readonly low: number;
   readonly high: number;
-  readonly verdict: Verdict;
+  readonly verdict: RatioVerdict;
 }
 
 export const sum = (numbers: readonly number[]): number => numbers.reduce((total, number) => total + number, 0);
@@ -37,7 +37,7 @@ export function withInterval(ratios: readonly number[]): string {
 }
 
 /** Returns 1 for any loss, 0 if something was measured and all of it passed, and otherwise 2. */
-export function exitCodeOf(verdicts: readonly Verdict[]): number {
+export function exitCodeOf(verdicts: readonly RatioVerdict[]): number {
   if (verdicts.includes('loss')) return 1;
   return verdicts.length > 0 && verdicts.every((verdict) => verdict === 'pass') ? 0 : 2;
 }

@@ -188,7 +188,7 @@ async function writeMany(api: string, count: number): Promise<void> {
   agent.destroy();
 }
 
-interface Verdict {
+interface StoredVerdict {
   readonly pool: string;
   readonly backend: string;
   readonly verdict: string;
@@ -196,7 +196,7 @@ interface Verdict {
 }
 
 async function verdicts(call: ApiCall): Promise<string[]> {
-  const { items } = (await call('GET', '/v1/health')).body as { items: Verdict[] };
+  const { items } = (await call('GET', '/v1/health')).body as { items: StoredVerdict[] };
   return items
     .filter(({ pool }) => pool === 'database')
     .map(({ backend, verdict, since }) => `${backend} ${verdict} since ${since}`);

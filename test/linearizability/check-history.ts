@@ -7,7 +7,7 @@ import { mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { checkHistory, drawTimeline } from '@flotilla/simulator';
-import type { Model, Operation, Verdict } from '@flotilla/simulator';
+import type { Model, Operation, Linearizability } from '@flotilla/simulator';
 import type { History } from './clients.ts';
 import type { DocumentInput, DocumentOutput, DocumentState } from './document-model.ts';
 
@@ -17,7 +17,7 @@ const LIMITS = { maxSteps: 400_000 };
 type DocumentOperation = Operation<DocumentInput, DocumentOutput>;
 
 export interface HistoryCheck {
-  readonly verdict: Verdict;
+  readonly verdict: Linearizability;
   readonly operations: number;
   readonly unknown: number;
   /**

@@ -9,7 +9,7 @@ import { mergeMachine, nameAddresses, splitByMachine } from './translation/machi
 import { translateNginx } from './nginx/index.ts';
 import { type ImportedDocument, renderYaml, shortDocument } from './result/render.ts';
 import { closedItems, directoryWarnings, missingItems, nodeSettingLines } from './result/requirements.ts';
-import { type Finding, Report } from './translation/report.ts';
+import { type DirectiveReport, Report } from './translation/report.ts';
 import { readSources } from './input/sources.ts';
 import { validateImport, type Validation } from './result/validate.ts';
 
@@ -25,7 +25,7 @@ export interface ImportResult extends Validation {
   readonly document: ImportedDocument;
   readonly yaml: string;
   readonly draft: Draft;
-  readonly findings: readonly Finding[];
+  readonly findings: readonly DirectiveReport[];
   /** The messages among the findings that describe the two programs rather than these files. */
   readonly generalRemarks: readonly string[];
   /** Remarks that do not concern a single directive. */

@@ -2,7 +2,7 @@
 export { ImportError } from './import-error.ts';
 export { importFiles, type ImportOptions, type ImportResult } from './import-files.ts';
 export type { Problem } from './result/validate.ts';
-export { type Finding, type Outcome, OUTCOMES } from './translation/report.ts';
+export { type DirectiveReport, type Outcome, OUTCOMES } from './translation/report.ts';
 
 /** Replay needs the data plane's routing, which an import alone should not load. */
 export const loadReplay = () => import('./replay/index.ts');

@@ -2,7 +2,7 @@
 export { NodeLoop } from './engine/node-loop.ts';
 export { SimRandom } from './engine/random.ts';
 export { drained, World } from './engine/world.ts';
-export { checkHistory, type Verdict } from './linearizability/checker.ts';
+export { checkHistory, type Linearizability } from './linearizability/checker.ts';
 export type { Model, Operation } from './linearizability/history.ts';
 export { drawTimeline } from './linearizability/timeline.ts';
 export { mutate } from './mutations/load-mutated.ts';

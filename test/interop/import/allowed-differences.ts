@@ -1,5 +1,5 @@
 /** Decides whether the report of an import has announced a difference between the original and Flotilla. */
-import type { Finding } from '@flotilla/importer';
+import type { DirectiveReport } from '@flotilla/importer';
 import { type Exchange, FILES } from './generated-site.ts';
 import type { Observation } from './observe.ts';
 import { differences } from './side-by-side.ts';
@@ -8,11 +8,11 @@ interface Case {
   readonly before: Exchange;
   readonly after: Exchange;
   /** The findings for the directives of the site. */
-  readonly own: readonly Finding[];
+  readonly own: readonly DirectiveReport[];
   /** The findings for the defaults of the original, which concern all sites. */
-  readonly general: readonly Finding[];
+  readonly general: readonly DirectiveReport[];
   /** The findings for all sites. The remarks on static files are made only for the first site that has any. */
-  readonly all: readonly Finding[];
+  readonly all: readonly DirectiveReport[];
 }
 
 interface Allowance {
@@ -85,7 +85,7 @@ function differsInEncoding(change: string): boolean {
   return before !== undefined && decoded(before) === decoded(after);
 }
 
-function announced<T extends { readonly text: RegExp }>(list: readonly T[], findings: readonly Finding[]): T[] {
+function announced<T extends { readonly text: RegExp }>(list: readonly T[], findings: readonly DirectiveReport[]): T[] {
   return list.filter(({ text }) => findings.some(({ messages }) => messages.some((message) => text.test(message))));
 }
 

@@ -17,14 +17,14 @@ import type { ApiContext } from '../command-base/index.ts';
 import { FLOTILLA } from '../invocation.ts';
 import { findProblems, isQuoted, STEERING_FIX, summarizeAddresses } from '../output/index.ts';
 import {
-  type Finding,
+  type CheckResult,
   findings,
   FSYNC_QUANTILE,
   rateClock,
   rateFreeSpace,
   rateFsync,
   rateOpenFiles,
-} from './finding.ts';
+} from './check-result.ts';
 import { fixFor, LOG_FIX, PORT_FIX } from './fixes.ts';
 import { findLeaseLimit, rateLease } from './lease.ts';
 import { checkLocalPaths } from './local-paths.ts';
@@ -34,9 +34,9 @@ const DRAINED = 'is drained';
 /** The clusters of `flotilla demo` and `flotilla proxy`. */
 const TRIAL_CLUSTERS = ['demo', 'proxy'];
 
-export async function checkCluster(context: ApiContext, status: NodeStatus): Promise<Finding[]> {
+export async function checkCluster(context: ApiContext, status: NodeStatus): Promise<CheckResult[]> {
   const { client } = context;
-  const found: Finding[] = [];
+  const found: CheckResult[] = [];
   const running = new Set<string>();
   let members: readonly MemberStatus[] = [];
   try {
@@ -50,7 +50,7 @@ export async function checkCluster(context: ApiContext, status: NodeStatus): Pro
     ).flat();
     const problems = await findProblems(client);
     // The warnings of a node are normally among the problems. Those of an older version are not, and its peers repeat them.
-    const isRepeated = ({ check, status: rating, message, node }: Finding): boolean =>
+    const isRepeated = ({ check, status: rating, message, node }: CheckResult): boolean =>
       check === 'node' &&
       rating === 'warning' &&
       message !== DRAINED &&
@@ -80,7 +80,7 @@ export function rateQuorum(
   { quorum, leader, node, reasons, store }: NodeStatus,
   members: readonly Pick<MemberStatus, 'id' | 'voter'>[],
   running: ReadonlySet<string>,
-): Finding {
+): CheckResult {
   const { ok, failure } = findings('peers', node.id);
   if (quorum && leader !== null) return ok(`has a quorum, and the leader is ${leader.id}`);
   const message = ['has no quorum, so changes are refused', ...reasons].join('; ');
@@ -96,11 +96,11 @@ export function rateQuorum(
   );
 }
 
-export function rateMembership(members: readonly Pick<MemberStatus, 'voter' | 'version'>[]): Finding[] {
+export function rateMembership(members: readonly Pick<MemberStatus, 'voter' | 'version'>[]): CheckResult[] {
   const { warning } = findings('peers');
   const voters = members.filter(({ voter }) => voter).length;
   const versions = [...new Set(members.map(({ version }) => version).filter((version) => version !== ''))];
-  const found: Finding[] = [];
+  const found: CheckResult[] = [];
   if (voters === 1 || voters === 2)
     found.push(
       warning(
@@ -116,7 +116,7 @@ export function rateMembership(members: readonly Pick<MemberStatus, 'voter' | 'v
 export function rateBackups(
   { clusterName }: Pick<NodeStatus, 'clusterName'>,
   writesBackups: readonly (boolean | undefined)[],
-): Finding[] {
+): CheckResult[] {
   const { skipped, warning } = findings('backups');
   // Backups that fail or are overdue are among the problems.
   if (TRIAL_CLUSTERS.includes(clusterName) || writesBackups.includes(true)) return [];
@@ -138,7 +138,7 @@ async function checkMember(
   member: MemberStatus,
   queried: NodeStatus,
   { stallsMs, running, writesBackups }: Collected,
-): Promise<Finding[]> {
+): Promise<CheckResult[]> {
   const { id, api, raft, alive } = member;
   const { client, clientOf, servers } = context;
   const { ok, warning, failure } = findings('peers', id);
@@ -148,7 +148,7 @@ async function checkMember(
     running.add(id);
     return [failure(STALLED_REASON, 'Repair the disk, or replace the node.')];
   }
-  const found: Finding[] = [];
+  const found: CheckResult[] = [];
   try {
     // The queried node forwards this request, which also tests the connection between the two.
     const status = isQueried ? queried : await client.once('GET /v1/members/:id/status', { params: { id } });
@@ -186,9 +186,9 @@ export const reasonOf = (error: unknown): string => errorText(error).replace(/\n
 export function rateStatus(
   { node, ready, operational = ready, reasons, warnings, draining }: MayLack<NodeStatus, 'operational'>,
   member: MemberStatus,
-): Finding[] {
+): CheckResult[] {
   const { ok, warning, failure } = findings('node', node.id);
-  const state = (): Finding => {
+  const state = (): CheckResult => {
     if (member.witness) return ok(`runs ${node.version} as a witness`);
     if (draining && !member.drain?.fence) return warning(DRAINED, `When it is ready: ${FLOTILLA} undrain ${node.id}`);
     return operational
@@ -209,7 +209,7 @@ function metricValue(metrics: string, name: string): number | null {
 }
 
 /** Older versions and other systems than Linux lack some of the metrics. */
-export function rateMetrics(id: string, metrics: string, { sentMs, receivedMs }: Exchange): Finding[] {
+export function rateMetrics(id: string, metrics: string, { sentMs, receivedMs }: Exchange): CheckResult[] {
   const value = (name: string): number | null => metricValue(metrics, name);
   const [seconds, free] = [value('flotilla_time_seconds'), value('flotilla_disk_free_bytes')];
   const [limit, writes] = [value('process_max_fds'), value('flotilla_raft_fsync_seconds_count') ?? 0];
@@ -232,7 +232,7 @@ export function rateMetrics(id: string, metrics: string, { sentMs, receivedMs }:
 }
 
 /** Each node reads its own files, so the result holds for the service's user and sandbox. */
-async function checkRestart(client: ApiClient): Promise<Finding[]> {
+async function checkRestart(client: ApiClient): Promise<CheckResult[]> {
   try {
     return (await client.get('GET /v1/restart-check')).items.map((item) => ({ check: 'restart', ...item }));
   } catch (error) {
@@ -243,14 +243,18 @@ async function checkRestart(client: ApiClient): Promise<Finding[]> {
 }
 
 /** The readiness of each node covers its listeners. Before there are any, a dry run tests the usual ports. */
-async function checkPorts(client: ApiClient, members: readonly MemberStatus[], hasQuorum: boolean): Promise<Finding[]> {
+async function checkPorts(
+  client: ApiClient,
+  members: readonly MemberStatus[],
+  hasQuorum: boolean,
+): Promise<CheckResult[]> {
   const { ok, skipped, warning } = findings('ports');
   const { items } = await client.get('GET /v1/listeners', { query: LOCAL_READ });
   const isComplete =
     hasQuorum && members.every(({ alive, ready, operational, witness }) => alive && (ready || operational || witness));
   if (!isComplete) return [skipped('not all nodes are ready')];
   if (items.length > 0) return [ok('all configured listeners are open on all nodes')];
-  const found: Finding[] = [];
+  const found: CheckResult[] = [];
   for (const port of [80, 443]) {
     const request = { params: { name: 'doctor' }, body: { port, protocol: 'http' } };
     const preview = await client.dryRun('PUT /v1/listeners/:name', request).catch((error: unknown) => {
@@ -270,7 +274,7 @@ async function checkAddresses(
   members: readonly MemberStatus[],
   stallsMs: ReadonlyMap<string, number>,
   hasQuorum: boolean,
-): Promise<Finding[]> {
+): Promise<CheckResult[]> {
   const steering = await client.get('GET /v1/steering', { query: LOCAL_READ });
   const { addresses, nodes, leaseMs } = steering;
   const { ok, skipped, failure } = findings('capabilities');

@@ -1,10 +1,10 @@
 /** Shortens the findings of a large cluster, in which hundreds of passed checks would hide a failure. */
 import { LISTED_NODES_COUNT } from '../output/index.ts';
-import type { Finding } from './finding.ts';
+import type { CheckResult } from './check-result.ts';
 
 /** Merges what many nodes have in common. Warnings and failures keep the names of their nodes, and come last. */
-export function condense(found: readonly Finding[]): readonly Finding[] {
-  const nodesOf = (group: readonly Finding[]): string[] => [...new Set(group.flatMap(({ node }) => node ?? []))];
+export function condense(found: readonly CheckResult[]): readonly CheckResult[] {
+  const nodesOf = (group: readonly CheckResult[]): string[] => [...new Set(group.flatMap(({ node }) => node ?? []))];
   if (nodesOf(found).length <= LISTED_NODES_COUNT) return found;
   const problems = found.filter(({ fix }) => fix !== null);
   // A check can have several findings for a node, and has passed there only if none of them is a problem.

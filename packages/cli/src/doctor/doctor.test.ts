@@ -10,12 +10,12 @@ import { expect, it, onTestFinished } from 'vitest';
 import { rateBackups, rateMembership, rateMetrics, rateQuorum, rateStatus } from './cluster.ts';
 import { condense } from './condense.ts';
 import { readLocalNode } from './examine.ts';
-import { type Finding, rateClock, rateFreeSpace, rateFsync, rateOpenFiles } from './finding.ts';
+import { type CheckResult, rateClock, rateFreeSpace, rateFsync, rateOpenFiles } from './check-result.ts';
 import { rateLease, recommendedLeaseMs } from './lease.ts';
 import { checkDisk, checkMachine, missingCapabilities } from './machine.ts';
 import { portProblem } from '../port-probe.ts';
 
-const statusesOf = (found: readonly Finding[]): string => found.map(({ status }) => status).join(' ');
+const statusesOf = (found: readonly CheckResult[]): string => found.map(({ status }) => status).join(' ');
 
 function temporaryDirectory(): string {
   const directory = mkdtempSync(join(tmpdir(), 'flotilla-doctor-'));

@@ -8,7 +8,7 @@ import { ApiError } from '../client/index.ts';
 import type { ApiContext } from '../command-base/index.ts';
 import { AUTHORITY_DATES_FIX, authorityDatesError, lacksData, lostDataAdvice } from '../setup/diagnosis.ts';
 import { checkCluster, reasonOf } from './cluster.ts';
-import { type Finding, findings } from './finding.ts';
+import { type CheckResult, findings } from './check-result.ts';
 import { checkMachine } from './machine.ts';
 
 const SETTINGS_FILES = ['flotilla.yaml', '/etc/flotilla/flotilla.yaml'];
@@ -17,7 +17,7 @@ export interface LocalNode {
   /** Null if the machine is not set up, or its settings are invalid. */
   readonly settings: NodeSettings | null;
   readonly dataDir: string;
-  readonly findings: readonly Finding[];
+  readonly findings: readonly CheckResult[];
 }
 
 export function readLocalNode(config: string | undefined): LocalNode {
@@ -48,7 +48,7 @@ export function apiUrlOf({ apiListen, apiAdvertise, apiTls, authority }: NodeSet
 }
 
 /** `local` is null if the user named a server, which may be on another machine. */
-export async function examine(context: ApiContext, local: LocalNode | null): Promise<Finding[]> {
+export async function examine(context: ApiContext, local: LocalNode | null): Promise<CheckResult[]> {
   const { skipped, failure } = findings('node');
   let reason: string;
   try {
@@ -75,7 +75,10 @@ export async function examine(context: ApiContext, local: LocalNode | null): Pro
   return [node, ...local.findings, ...(await checkMachine(local.settings, local.dataDir))];
 }
 
-function explainNoResponse({ dataDir, nodeId, initialJoinToken, authority }: NodeSettings, reason: string): Finding {
+function explainNoResponse(
+  { dataDir, nodeId, initialJoinToken, authority }: NodeSettings,
+  reason: string,
+): CheckResult {
   const { failure } = findings('node');
   const mark = join(dataDir, DATA_FILES.secondCluster);
   if (existsSync(mark))

@@ -5,7 +5,7 @@ import { apiCommand, apiContext, findLocalNode } from '../command-base/index.ts'
 import { examples } from '../invocation.ts';
 import { colors, showDone } from '../output/index.ts';
 import { condense } from './condense.ts';
-import type { Finding } from './finding.ts';
+import type { CheckResult } from './check-result.ts';
 
 const PAINT = { ok: colors.green, skipped: colors.dim, warning: colors.yellow, failure: colors.red };
 const STATUS_WIDTH = 9;
@@ -44,7 +44,7 @@ async function runDoctor({ config }: { readonly config?: string }, command: Comm
     context = apiContext(command);
   }
   const findings = await examine(context, local);
-  const count = (status: Finding['status']): number => findings.filter((item) => item.status === status).length;
+  const count = (status: CheckResult['status']): number => findings.filter((item) => item.status === status).length;
   const [failures, warnings] = [count('failure'), count('warning')];
   const summary = `${failures} failure${failures === 1 ? '' : 's'}, ${warnings} warning${warnings === 1 ? '' : 's'}`;
   showDone(context.format, [...condense(findings).flatMap(linesOf), '', summary].join('\n'), {
@@ -54,7 +54,7 @@ async function runDoctor({ config }: { readonly config?: string }, command: Comm
   if (failures > 0) process.exitCode = EXIT.failure;
 }
 
-function linesOf({ status, check, node, message, fix }: Finding): string[] {
+function linesOf({ status, check, node, message, fix }: CheckResult): string[] {
   const text = oneLine(node === null ? message : `${node}: ${message}`);
   const line = `${PAINT[status](status.padEnd(STATUS_WIDTH))}${check.padEnd(CHECK_WIDTH)}${text}`;
   const indent = ' '.repeat(STATUS_WIDTH + CHECK_WIDTH);

@@ -2,7 +2,7 @@
 import { leaseForLifetimeMs, type MemberStatus } from '@flotilla/shared';
 import { LEASE_DEFAULT_MS, LEASE_MIN_MS } from '@flotilla/shared/schema';
 import type { ApiClient } from '../client/index.ts';
-import { type Finding, findings } from './finding.ts';
+import { type CheckResult, findings } from './check-result.ts';
 
 /** The next stall may be longer than the longest so far. */
 const SAFETY_RATIO = 1.5;
@@ -51,7 +51,7 @@ export function rateLease(
   leaseMs: number,
   stallsMs: ReadonlyMap<string, number>,
   limit: LeaseLimit | null = null,
-): Finding[] {
+): CheckResult[] {
   const [worst] = [...stallsMs].toSorted(([, a], [, b]) => b - a);
   if (worst === undefined) return [];
   const [node, stallMs] = worst;

@@ -1,6 +1,6 @@
 /** Reports the roots of files and the Unix sockets that a node lacks or may not use. */
 import { type ApiClient, ApiError } from '../client/index.ts';
-import { type Finding, findings } from './finding.ts';
+import { type CheckResult, findings } from './check-result.ts';
 
 const FIXES = {
   denied: 'Add the directory to that setting and restart the node, or change the configuration.',
@@ -11,7 +11,7 @@ const FIXES = {
 };
 
 /** Each node checks its own paths, so the result holds for the service's user and sandbox. */
-export async function checkLocalPaths(client: ApiClient): Promise<Finding[]> {
+export async function checkLocalPaths(client: ApiClient): Promise<CheckResult[]> {
   const response = await client.get('GET /v1/local-paths/check').catch((error: unknown) => {
     // Older versions support neither files nor sockets.
     if (error instanceof ApiError && error.status === 404) return null;

@@ -11,13 +11,13 @@ import { CONNECT_TIMEOUT_MS } from '../limits.ts';
 import { probePort } from '../port-probe.ts';
 import {
   CLOCK_FIX,
-  type Finding,
+  type CheckResult,
   findings,
   FSYNC_QUANTILE,
   rateFreeSpace,
   rateFsync,
   rateOpenFiles,
-} from './finding.ts';
+} from './check-result.ts';
 
 const FSYNC_SAMPLES_COUNT = 30;
 const FSYNC_MAX_MS = 2_000;
@@ -30,7 +30,7 @@ export const CAPABILITIES_FIX =
   'Run "systemctl edit flotilla", add AmbientCapabilities=CAP_NET_ADMIN CAP_NET_RAW under [Service], and restart it. In a container, use --cap-add.';
 
 /** `settings` is null if the machine has none yet. */
-export async function checkMachine(settings: NodeSettings | null, dataDir: string): Promise<Finding[]> {
+export async function checkMachine(settings: NodeSettings | null, dataDir: string): Promise<CheckResult[]> {
   const limit = openFilesLimit();
   return [
     ...checkCapabilities(),
@@ -42,7 +42,7 @@ export async function checkMachine(settings: NodeSettings | null, dataDir: strin
   ];
 }
 
-function checkCapabilities(): Finding[] {
+function checkCapabilities(): CheckResult[] {
   const { ok, skipped, warning } = findings('capabilities');
   if (process.platform !== 'linux') return [skipped('virtual addresses need Linux')];
   const missing = missingCapabilities(readFileSync('/proc/self/status', 'latin1'));
@@ -74,7 +74,7 @@ export function missingCapabilities(status: string): string[] {
   return Object.entries(CAPABILITY_BITS).flatMap(([name, bit]) => (((effective >> bit) & 1n) === 1n ? [] : [name]));
 }
 
-async function checkPorts(settings: NodeSettings | null): Promise<Finding[]> {
+async function checkPorts(settings: NodeSettings | null): Promise<CheckResult[]> {
   const { ok, warning, failure } = findings('ports');
   const { bindAddress: host = '0.0.0.0', portOffset = 0 } = settings ?? {};
   const needed: [string, HostPort][] = [['API', settings?.apiListen ?? { host, port: 7400 }]];
@@ -82,7 +82,7 @@ async function checkPorts(settings: NodeSettings | null): Promise<Finding[]> {
   const usual = Object.entries({ HTTP: 80, HTTPS: 443 })
     .map(([use, port]): [string, HostPort] => [use, { host, port: port + portOffset }])
     .filter(([, { port }]) => settings?.witness !== true && port >= 1 && port <= 65_535);
-  const found: Finding[] = [];
+  const found: CheckResult[] = [];
   for (const entry of [...needed, ...usual]) {
     const [use, address] = entry;
     const problem = await probePort(address);
@@ -92,7 +92,7 @@ async function checkPorts(settings: NodeSettings | null): Promise<Finding[]> {
   return found;
 }
 
-function checkClock(): Finding {
+function checkClock(): CheckResult {
   const { ok, skipped, warning } = findings('clock');
   const isSynchronized = isClockSynchronized();
   if (isSynchronized === null) return skipped('cannot read whether the clock is synchronized');
@@ -100,11 +100,11 @@ function checkClock(): Finding {
 }
 
 /** If the data directory does not exist yet, this tests the closest parent that does. */
-export function checkDisk(dataDir: string): Finding[] {
+export function checkDisk(dataDir: string): CheckResult[] {
   const { warning, failure } = findings('disk');
   let directory = dataDir;
   while (!existsSync(directory) && directory !== dirname(directory)) directory = dirname(directory);
-  const located = (finding: Finding): Finding => ({ ...finding, message: `${directory}: ${finding.message}` });
+  const located = (finding: CheckResult): CheckResult => ({ ...finding, message: `${directory}: ${finding.message}` });
   try {
     const { type, bavail, bsize } = statfsSync(directory);
     const volatile = warning('is in memory, so a reboot erases the state', 'Put dataDir on a disk.');
@@ -137,7 +137,7 @@ function measureFsyncMs(directory: string): number {
   }
 }
 
-async function checkPeers(settings: NodeSettings | null): Promise<Finding[]> {
+async function checkPeers(settings: NodeSettings | null): Promise<CheckResult[]> {
   const peers = (settings?.peers ?? []).filter(({ id }) => id !== settings?.nodeId);
   const targets = [...peers, ...(settings?.join ? [{ id: null, ...settings.join }] : [])];
   if (targets.length === 0) return [findings('peers').skipped('no other nodes are configured')];

@@ -3,7 +3,7 @@ import type { Problem, ProblemCode } from '@flotilla/shared';
 import type { ApiClient } from '../client/index.ts';
 import { FLOTILLA } from '../invocation.ts';
 import { describePoolsDown, findPoolsDown, type FoundProblems, nextCommand } from '../output/index.ts';
-import { type Finding, findings } from './finding.ts';
+import { type CheckResult, findings } from './check-result.ts';
 import { fixFor, LOG_FIX } from './fixes.ts';
 
 /** `doctor` tests these itself, which decides its exit code. It is also meant to run before there is a configuration. */
@@ -17,7 +17,7 @@ const TESTED_CODES: ReadonlySet<ProblemCode> = new Set([
   'not-configured',
 ]);
 
-export async function rateProblems(client: ApiClient, { list, gap }: FoundProblems): Promise<Finding[]> {
+export async function rateProblems(client: ApiClient, { list, gap }: FoundProblems): Promise<CheckResult[]> {
   const { ok, skipped, warning } = findings('problems');
   const found = (list?.items ?? []).filter(({ code }) => !TESTED_CODES.has(code)).map(findingOf);
   if (list === null)
@@ -30,7 +30,7 @@ export async function rateProblems(client: ApiClient, { list, gap }: FoundProble
 }
 
 /** Even a critical problem is only a warning here, because scripts rely on the exit code of `doctor`. */
-function findingOf(problem: Problem): Finding {
+function findingOf(problem: Problem): CheckResult {
   const { id, code, severity, summary, effect } = problem;
   const { warning } = findings(/^(pool|backend)-/.test(code) ? 'backends' : 'problems');
   const prefix = severity === 'warning' ? '' : `${severity}: `;

@@ -1,5 +1,5 @@
 /** Formats the result of an import for standard error. What needs action comes first. */
-import { type Finding, type ImportResult, type Outcome, OUTCOMES, type Problem } from '@flotilla/importer';
+import { type DirectiveReport, type ImportResult, type Outcome, OUTCOMES, type Problem } from '@flotilla/importer';
 import { oneLine } from '@flotilla/shared';
 import { colors } from '../output/index.ts';
 
@@ -15,16 +15,16 @@ const HEADINGS: Readonly<Record<Outcome, string>> = {
   unsafe: 'Unsupported restrictions, whose routes are closed',
 };
 
-export function countOutcomes(findings: readonly Finding[]): Record<string, number> {
+export function countOutcomes(findings: readonly DirectiveReport[]): Record<string, number> {
   return Object.fromEntries(OUTCOMES.map((name) => [name, findings.filter(({ outcome }) => outcome === name).length]));
 }
 
-export function needsAttention({ outcome }: Finding): boolean {
+export function needsAttention({ outcome }: DirectiveReport): boolean {
   return !ROUTINE.includes(outcome);
 }
 
 /** Returns the findings that need attention, without their general remarks. */
-function specificFindings({ findings, generalRemarks }: ImportResult): Finding[] {
+function specificFindings({ findings, generalRemarks }: ImportResult): DirectiveReport[] {
   return findings
     .filter(needsAttention)
     .map((finding) => ({ ...finding, messages: finding.messages.filter((text) => !generalRemarks.includes(text)) }))
@@ -32,7 +32,7 @@ function specificFindings({ findings, generalRemarks }: ImportResult): Finding[]
 }
 
 /** Formats the import report. Without `listed`, it omits routine and general findings, but still counts them. */
-export function reportText(result: ImportResult, listed?: readonly Finding[]): string {
+export function reportText(result: ImportResult, listed?: readonly DirectiveReport[]): string {
   const { notes, warnings, errors, findings, generalRemarks, unreadableFiles, closed, nodeSettings } = result;
   const byOutcome = Map.groupBy(listed ?? specificFindings(result), ({ outcome }) => outcome);
   const directives = (name: Outcome, paint: (text: string) => string): string =>
@@ -63,7 +63,7 @@ function section(heading: string, lines: readonly string[], indent = '  '): stri
 }
 
 /** Directives with the same messages are listed together, so that each message appears once. */
-function findingLines(findings: readonly Finding[]): string[] {
+function findingLines(findings: readonly DirectiveReport[]): string[] {
   const groups = Map.groupBy(findings, ({ messages }) => messages.join('\n'));
   return [...groups.values()].flatMap((group) => [
     ...new Set(

@@ -3,12 +3,12 @@ import type { Report } from '../translation/report.ts';
 import { ALERTS, isTranslatable, LOGS, REPLICATED, starting, STATS, TUNING } from './keywords.ts';
 import type { Section, Statement } from './parse.ts';
 
-type Verdict = readonly [outcome: 'notNeeded' | 'different' | 'unsupported', message: string];
+type ExplainedOutcome = readonly [outcome: 'notNeeded' | 'different' | 'unsupported', message: string];
 
 export const CIPHERS = 'Flotilla uses the ciphers and curves of Node.js, with TLS 1.2 or 1.3.';
 
-const UNUSED: Verdict = ['notNeeded', 'Nothing that was imported uses it.'];
-const GLOBAL: readonly (readonly [RegExp, Verdict])[] = [
+const UNUSED: ExplainedOutcome = ['notNeeded', 'Nothing that was imported uses it.'];
+const GLOBAL: readonly (readonly [RegExp, ExplainedOutcome])[] = [
   [starting('tune\\.http\\.maxhdr'), ['different', 'Flotilla limits the size of headers with `maxHeaderBytes`.']],
   [starting('(?:tune\\.ssl\\.)?ocsp-update\\.\\S+'), ['different', 'Flotilla does not staple OCSP responses.']],
   [starting('issuers-chain-path'), ['different', 'Each certificate file must contain its chain.']],
@@ -70,7 +70,7 @@ const GLOBAL: readonly (readonly [RegExp, Verdict])[] = [
   [starting('lua-\\S+'), ['unsupported', 'Flotilla has no Lua. Rewrite the script as a plug-in.']],
 ];
 
-const SECTIONS: Readonly<Record<string, Verdict>> = {
+const SECTIONS: Readonly<Record<string, ExplainedOutcome>> = {
   peers: ['notNeeded', REPLICATED],
   ring: ['notNeeded', LOGS],
   traces: ['notNeeded', LOGS],
@@ -84,7 +84,7 @@ const SECTIONS: Readonly<Record<string, Verdict>> = {
   acme: ['unsupported', 'Set `acme` on the certificate; see docs/tls.md.'],
 };
 
-function verdictOf(section: Section, statement: Statement, used: boolean): Verdict | undefined {
+function verdictOf(section: Section, statement: Statement, used: boolean): ExplainedOutcome | undefined {
   if (section.kind === 'global') {
     const line = statement.words.join(' ');
     return statement === section.header

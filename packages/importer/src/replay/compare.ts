@@ -6,7 +6,7 @@ import type { LogEntry } from './log-reader.ts';
 import type { RequestPart } from './partial-conditions.ts';
 import { type Handling, Predictor } from './predict.ts';
 
-export type Verdict =
+export type HandlingComparison =
   | { readonly type: 'same' }
   | { readonly type: 'different'; readonly before: string; readonly after: string }
   | { readonly type: 'unknown'; readonly missing: RequestPart | 'port' };
@@ -16,7 +16,7 @@ interface Candidate {
   readonly predictor: Predictor;
 }
 
-const SAME: Verdict = { type: 'same' };
+const SAME: HandlingComparison = { type: 'same' };
 const ALTERNATIVES_MAX_COUNT = 3;
 /** HAProxy's rate limits are deny rules, so they respond with one of these. */
 const RATE_LIMIT_STATUSES = new Set([403, 429, 500, 503]);
@@ -32,7 +32,7 @@ export class Comparison {
     this.#candidates = new Map(frontends.map(([name, { listeners }]) => [name, listeners.map(candidate)]));
   }
 
-  compare(entry: LogEntry): Verdict {
+  compare(entry: LogEntry): HandlingComparison {
     const verdicts = (this.#candidates.get(entry.frontend) ?? [])
       .filter(({ listener }) => mayHaveReceived(listener, entry))
       .map(({ predictor }) => this.#compareWith(predictor, entry));
@@ -42,7 +42,7 @@ export class Comparison {
     return verdicts.find(({ type }) => type === 'unknown') ?? { type: 'unknown', missing: 'port' };
   }
 
-  #compareWith(predictor: Predictor, entry: LogEntry): Verdict {
+  #compareWith(predictor: Predictor, entry: LogEntry): HandlingComparison {
     const others = new Set<string>();
     let [isPossible, missing] = [false, undefined as RequestPart | undefined];
     for (const { handling, dependsOn, isOptional } of predictor.predict(entry.request)) {

@@ -1,6 +1,6 @@
 /** Counts the results of a replay in groups, and formats them. */
 import { oneLine } from '@flotilla/shared';
-import type { Verdict } from './compare.ts';
+import type { HandlingComparison } from './compare.ts';
 import type { LogEntry, Skip } from './log-reader.ts';
 
 interface Group {
@@ -8,7 +8,7 @@ interface Group {
   readonly example: string;
 }
 
-type Missing = Extract<Verdict, { type: 'unknown' }>['missing'];
+type Missing = Extract<HandlingComparison, { type: 'unknown' }>['missing'];
 
 /** A log can name any number of backends. */
 const GROUPS_MAX_COUNT = 500;
@@ -44,7 +44,7 @@ export class Tally {
     count(this.#groups.skipped, SKIPS[reason], () => `line ${lineNumber}`);
   }
 
-  add(verdict: Verdict, entry: LogEntry, lineNumber: number): void {
+  add(verdict: HandlingComparison, entry: LogEntry, lineNumber: number): void {
     this.counts[verdict.type]++;
     if (verdict.type === 'same') return;
     const text =

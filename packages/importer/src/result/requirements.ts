@@ -1,7 +1,7 @@
 /** Finds what a result still needs before it serves like the original: edits, and settings of the nodes. */
 import { dirname, normalize } from 'node:path';
 import type { Draft, Route } from '../translation/draft.ts';
-import type { Directive, Finding } from '../translation/report.ts';
+import type { Directive, DirectiveReport } from '../translation/report.ts';
 import { documentOf } from './render.ts';
 
 const SOCKET_PREFIX = 'unix:';
@@ -30,7 +30,11 @@ export function closedItems(draft: Draft): string[] {
 }
 
 /** Describes what the result lacks: everything, some servers, or all rules of a listener. */
-export function missingItems(draft: Draft, findings: readonly Finding[], omissions: Iterable<Directive>): string[] {
+export function missingItems(
+  draft: Draft,
+  findings: readonly DirectiveReport[],
+  omissions: Iterable<Directive>,
+): string[] {
   const lacksRules = findings.some(({ outcome }) => outcome === 'unsupported');
   // HAProxy responds with 503 if no rule selects a backend.
   const idle = draft.listeners.filter(
@@ -70,7 +74,7 @@ export function directoryWarnings(draft: Draft): string[] {
 }
 
 /** Returns lines for the `flotilla.yaml` of each node. */
-export function nodeSettingLines(draft: Draft, findings: readonly Finding[]): string[] {
+export function nodeSettingLines(draft: Draft, findings: readonly DirectiveReport[]): string[] {
   const hasIpv6 = findings.some(
     ({ directive, outcome }) => ['translated', 'different'].includes(outcome) && IPV6_WILDCARD.test(directive.text),
   );

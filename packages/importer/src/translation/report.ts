@@ -18,7 +18,7 @@ export interface Directive extends Location {
 export const OUTCOMES = ['not-needed', 'translated', 'different', 'unsupported', 'unsafe'] as const;
 export type Outcome = (typeof OUTCOMES)[number];
 
-export interface Finding {
+export interface DirectiveReport {
   readonly directive: Directive;
   readonly outcome: Outcome;
   readonly messages: readonly string[];
@@ -75,7 +75,7 @@ export class Report {
   }
 
   /** Returns one finding per directive, in the order of parsing. */
-  findings(): Finding[] {
+  findings(): DirectiveReport[] {
     return [...this.#findings].map(([directive, { outcome, messages }]) =>
       outcome === null
         ? { directive, outcome: 'unsupported', messages: ['This directive is not known. Check whether you need it.'] }

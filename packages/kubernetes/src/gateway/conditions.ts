@@ -12,16 +12,16 @@ export interface StatusContext {
   readonly rejection: (key: ResourceKey) => string | undefined;
 }
 
-export type Finding = Pick<Condition, 'type' | 'status' | 'reason' | 'message'>;
+export type UndatedCondition = Pick<Condition, 'type' | 'status' | 'reason' | 'message'>;
 
 /** A condition that is true unless there is a problem. */
-export function holds(type: string, problem: Problem | null, message = ''): Finding {
+export function holds(type: string, problem: Problem | null, message = ''): UndatedCondition {
   return problem === null ? { type, status: 'True', reason: type, message } : { type, status: 'False', ...problem };
 }
 
 /** A condition keeps its time while its status stays the same, so that an unchanged status is not written again. */
 export function conditionsOf(
-  findings: readonly Finding[],
+  findings: readonly UndatedCondition[],
   { metadata }: KubernetesObject,
   previous: readonly Condition[] | undefined,
   now: string,

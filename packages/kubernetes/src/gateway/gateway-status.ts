@@ -1,6 +1,6 @@
 /** Computes the statuses of GatewayClasses and Gateways. */
 import type { Objects, ObjectUpdate } from '../translator.ts';
-import { conditionsOf, type Finding, holds, type StatusContext } from './conditions.ts';
+import { conditionsOf, type UndatedCondition, holds, type StatusContext } from './conditions.ts';
 import { type CheckedGateway, classProblem } from './gateways.ts';
 import type { Listener } from './listeners.ts';
 import { SUPPORTED_FEATURES } from './supported-features.ts';
@@ -54,7 +54,7 @@ export function gatewayUpdate(
   return { kind: 'Gateway', object, status };
 }
 
-function acceptance({ notAccepted, listeners, settings }: CheckedGateway): Finding {
+function acceptance({ notAccepted, listeners, settings }: CheckedGateway): UndatedCondition {
   const invalid = listeners.filter((listener) => listener.notAccepted !== null).map(({ spec }) => spec.name);
   if (notAccepted !== null || invalid.length === 0) return holds('Accepted', notAccepted, settings.ignored);
   return {
@@ -74,7 +74,11 @@ function addressProblem(gateway: CheckedGateway, { addresses, rejection }: Statu
   };
 }
 
-function listenerFindings(listener: Listener, blocked: Problem | null, { rejection }: StatusContext): Finding[] {
+function listenerFindings(
+  listener: Listener,
+  blocked: Problem | null,
+  { rejection }: StatusContext,
+): UndatedCondition[] {
   const { notAccepted, unresolved, isConflicted, isUsable, certificates, resource } = listener;
   const rejected = [...certificates.map((it) => it.resource), { kind: 'listener', name: resource } as const]
     .map(rejection)

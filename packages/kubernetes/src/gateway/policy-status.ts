@@ -2,7 +2,7 @@
 import type { Service } from '../services/types.ts';
 import type { Objects, ObjectUpdate } from '../translator.ts';
 import { type BackendTlsPolicies, type CheckedPolicy, serviceTargets } from './backend-tls.ts';
-import { conditionsOf, type Finding, holds, type StatusContext } from './conditions.ts';
+import { conditionsOf, type UndatedCondition, holds, type StatusContext } from './conditions.ts';
 import { type AncestorStatus, type Gateway, GROUP, keyOf, namespaceOf, type Problem } from './types.ts';
 
 /** The limit of the CustomResourceDefinition. */
@@ -40,7 +40,7 @@ export function policyUpdates(policies: BackendTlsPolicies, context: PolicyConte
   });
 }
 
-function findingsOf(policy: CheckedPolicy, policies: BackendTlsPolicies, context: PolicyContext): Finding[] {
+function findingsOf(policy: CheckedPolicy, policies: BackendTlsPolicies, context: PolicyContext): UndatedCondition[] {
   const namespace = namespaceOf(policy.object);
   const targetProblems = serviceTargets(policy.object).flatMap(({ name, sectionName }): Problem[] => {
     const winner = policies.winner(`${namespace}/${name}`, sectionName) ?? policy;

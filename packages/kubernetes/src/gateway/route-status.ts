@@ -6,7 +6,7 @@ import type { Objects, ObjectUpdate } from '../translator.ts';
 import type { Binding, Parent } from './attachment.ts';
 import { isTrustedSolver } from './challenges.ts';
 import { scopeOf, SHARING_ANNOTATION } from './claims.ts';
-import { conditionsOf, type Finding, holds, type StatusContext } from './conditions.ts';
+import { conditionsOf, type UndatedCondition, holds, type StatusContext } from './conditions.ts';
 import { poolsOf, type RouteResource } from './routes.ts';
 import type { Rules } from './rules.ts';
 import {
@@ -89,7 +89,7 @@ function findingsOf(
   { parent, rules, granted, resources }: Attachment,
   retained: readonly string[],
   { rejection }: StatusContext,
-): Finding[] {
+): UndatedCondition[] {
   const resolved = holds('ResolvedRefs', rules.unresolved);
   const record = recordOf(retained);
   if (parent.problem !== null) {

@@ -6,7 +6,7 @@ import { namesOf, wildcardOf } from './hosts.ts';
 import { translateIngresses } from './index.ts';
 import { compareWithNginx, nginxFlags } from './migration/nginx.ts';
 import { type Challenge, challengesOf } from './migration/renewal.ts';
-import { differs, type Finding, type Input, lacks, type Site } from './migration/site.ts';
+import { differs, type MigrationIssue, type Input, lacks, type Site } from './migration/site.ts';
 import { labelOf } from './output.ts';
 import { SNIPPETS_ANNOTATION } from './snippets.ts';
 import type { Ingress, IngressClass } from './types.ts';
@@ -31,7 +31,7 @@ export interface IngressCheck {
     /** NAMESPACE/NAME. */
     readonly name: string;
     readonly className: string;
-    readonly verdict: 'ok' | 'refused' | Finding['verdict'];
+    readonly verdict: 'ok' | 'refused' | MigrationIssue['verdict'];
     /** Why the Ingress, or one of its hosts or paths, would not be served. */
     readonly refusals: readonly string[];
     /** What would differ from ingress-nginx. */
@@ -144,7 +144,7 @@ function renewalProblems(
   { ingress, className }: Site,
   { host, issuer, solver }: Challenge,
   events: readonly { readonly reason: string; readonly message: string }[],
-): Finding[] {
+): MigrationIssue[] {
   const failure = `cert-manager cannot renew the certificate for ${host}`;
   const used = solver.spec?.ingressClassName;
   // Another name of the certificate may rightly lead to another class.
@@ -156,8 +156,8 @@ function renewalProblems(
     .map(({ message }) => differs(`${failure} from the namespace ${solver.metadata.namespace}. ${message}`));
 }
 
-function summary(refusals: readonly string[], findings: readonly Finding[]) {
-  const messages = (wanted: Finding['verdict']): string[] => [
+function summary(refusals: readonly string[], findings: readonly MigrationIssue[]) {
+  const messages = (wanted: MigrationIssue['verdict']): string[] => [
     ...new Set(findings.filter(({ verdict }) => verdict === wanted).map(({ message }) => message)),
   ];
   const lists = { refusals, warnings: messages('differs'), unknowns: messages('unknown') };

@@ -26,7 +26,7 @@ const OLD_FAILING_RATIO = 0.1;
 /** A server has stopped working if its last requests have failed, and it has served nothing since. */
 const STOPPED = { errorsCount: 3, forMs: 2_000 };
 
-export interface Finding {
+export interface Regression {
   /** The value of `--accept` that would allow it. */
   readonly accept: Acceptable;
   /** Accepting this path would allow it too. */
@@ -48,7 +48,7 @@ export interface Inspection {
 }
 
 /** Returns the signs that the new release is worse: on any one server, or on all of them together. */
-export function inspect(traffic: PoolTraffic, inspection: Inspection): Finding[] {
+export function inspect(traffic: PoolTraffic, inspection: Inspection): Regression[] {
   const ids = [...traffic.renewed.keys()].reverse();
   const groups = [...ids.map((id) => [id]), ...(ids.length > 1 ? [ids] : [])];
   const rises = groups.flatMap((group) => findRise(traffic, group, inspection) ?? []);
@@ -58,7 +58,7 @@ export function inspect(traffic: PoolTraffic, inspection: Inspection): Finding[]
   );
 }
 
-function findByKind(traffic: PoolTraffic, ids: readonly string[], inspection: Inspection): Finding[] {
+function findByKind(traffic: PoolTraffic, ids: readonly string[], inspection: Inspection): Regression[] {
   const isSampled = traffic.oldTotal.requests < rule.EVIDENCE_MIN_COUNT && traffic.earlierTotal.requests > 0;
   const sampledErrorRatio = isSampled ? rule.ratioOf(traffic.earlierTotal) : undefined;
   const comparison = { ...inspection, ...traffic.histories, sampledErrorRatio };
@@ -133,7 +133,7 @@ export function hasOldFailed(traffic: PoolTraffic, nowMs: number): boolean {
 }
 
 /** Without traffic, an avoidance can only be left over from an earlier release, and no trial would end it. */
-function findAvoided(traffic: PoolTraffic): Finding[] {
+function findAvoided(traffic: PoolTraffic): Regression[] {
   return (traffic.hasTraffic ? traffic.newAvoidances : []).map(({ backend, reason, isHarm, text }) => ({
     accept: reason,
     strength: isHarm ? 'certain' : 'possible',
@@ -155,7 +155,7 @@ function baselineOf({ oldTotal: usual, oldBins, earlierTotal }: PoolTraffic, sta
 }
 
 /** A release may also fail only some requests of each kind, which the rule of guards finds. */
-function findRise(traffic: PoolTraffic, ids: readonly string[], inspection: Inspection): Finding | null {
+function findRise(traffic: PoolTraffic, ids: readonly string[], inspection: Inspection): Regression | null {
   const { isBeforeLast, nowMs } = inspection;
   const group = ids.flatMap((id) => traffic.renewed.get(id) ?? []);
   const bins = group.flatMap((renewed) => renewed.bins).sort((a, b) => a.atMs - b.atMs);
@@ -169,7 +169,7 @@ function findRise(traffic: PoolTraffic, ids: readonly string[], inspection: Insp
   const seenMs = isAvoided ? (bins.at(-1)?.atMs ?? nowMs) : nowMs;
   const harm = rule.findHarm({ bins, limit, share: 1, startMs, nowMs: seenMs });
   const recent = recentOf(bins, nowMs);
-  const strengthOf = (): Finding['strength'] | null => {
+  const strengthOf = (): Regression['strength'] | null => {
     if (harm !== null) return 'certain';
     if (!rule.isAbove(recent, limit)) {
       // If only one request in ten fails, a few clean seconds do not show that the errors have ended.
@@ -214,7 +214,7 @@ export interface Evidence {
 }
 
 /** Returns the findings that stop the deployment, or else whether it may continue. */
-export function decide<F extends Pick<Finding, 'strength'> & { readonly accept: string }>(
+export function decide<F extends Pick<Regression, 'strength'> & { readonly accept: string }>(
   findings: readonly F[],
   { isEnough, lastOld, waitedMs }: Evidence,
 ): F[] | 'wait' | 'continue' {

@@ -9,11 +9,11 @@
  */
 import type { Model, Operation } from './history.ts';
 
-export type Verdict = 'linearizable' | 'not-linearizable' | 'undecided';
+export type Linearizability = 'linearizable' | 'not-linearizable' | 'undecided';
 
 export interface KeyResult<TInput, TOutput> {
   readonly key: string;
-  readonly verdict: Verdict;
+  readonly verdict: Linearizability;
   readonly operations: readonly Operation<TInput, TOutput>[];
   /** The longest valid order that the search found, as indexes into `operations`. */
   readonly longestOrder: readonly number[];
@@ -21,7 +21,7 @@ export interface KeyResult<TInput, TOutput> {
 
 export interface CheckResult<TInput, TOutput> {
   /** The worst verdict of any key. */
-  readonly verdict: Verdict;
+  readonly verdict: Linearizability;
   readonly keys: readonly KeyResult<TInput, TOutput>[];
 }
 
@@ -40,7 +40,7 @@ export function checkHistory<TState, TInput, TOutput>(
 ): CheckResult<TInput, TOutput> {
   const byKey = Map.groupBy(history, ({ input }) => model.keyOf(input));
   const keys = [...byKey].map(([key, operations]) => checkKey(model, key, operations, limits));
-  const worst = (verdict: Verdict): boolean => keys.some((result) => result.verdict === verdict);
+  const worst = (verdict: Linearizability): boolean => keys.some((result) => result.verdict === verdict);
   const verdict = worst('not-linearizable') ? 'not-linearizable' : worst('undecided') ? 'undecided' : 'linearizable';
   return { verdict, keys };
 }
@@ -66,7 +66,7 @@ function checkKey<TState, TInput, TOutput>(
   let state = model.initial(key);
   let longest: number[] = [];
   let node = head.next;
-  const result = (verdict: Verdict): KeyResult<TInput, TOutput> => ({
+  const result = (verdict: Linearizability): KeyResult<TInput, TOutput> => ({
     key,
     verdict,
     operations,

@@ -5,7 +5,7 @@
 import { type ErrorDetail, FlotillaError } from '@flotilla/shared';
 import { BGP_NODES_MAX_COUNT, ID_PATTERN } from '@flotilla/shared/schema';
 import { type ClusterHost, type Draft, nameOf } from '../../host/cluster-host.ts';
-import type { Finding } from './finding.ts';
+import type { RejectedValue } from './rejected-value.ts';
 import { steeringOf } from './state/reads.ts';
 
 const NODE_NAME = new RegExp(ID_PATTERN);
@@ -38,7 +38,7 @@ export function checkBgpNodes(host: ClusterHost, draft: Draft, force: boolean): 
   });
 }
 
-export function* bgpPasswords(document: unknown): Generator<Finding> {
+export function* bgpPasswords(document: unknown): Generator<RejectedValue> {
   const message = 'would be stored in plain text; put it in a file on each node, and set passwordFile';
   for (const [at, neighbor] of items(field(bgpOf(document), 'neighbors')).entries())
     if (field(neighbor, 'password') !== undefined)

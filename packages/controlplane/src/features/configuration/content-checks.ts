@@ -8,7 +8,7 @@ import { ERRORS_MAX_COUNT } from '@flotilla/shared/schema';
 import { bgpPasswords } from './bgp-checks.ts';
 import { controlCharacters } from './control-characters.ts';
 import { invalidExpressions } from './expressions.ts';
-import type { Finding } from './finding.ts';
+import type { RejectedValue } from './rejected-value.ts';
 import { unknownMutedCodes } from './muted-codes.ts';
 import { strayKeys } from './stray-keys.ts';
 
@@ -18,7 +18,7 @@ export interface Content {
   readonly value: unknown;
 }
 
-const CHECKS: readonly { readonly summary: string; readonly find: (value: unknown) => Iterable<Finding> }[] = [
+const CHECKS: readonly { readonly summary: string; readonly find: (value: unknown) => Iterable<RejectedValue> }[] = [
   // This comes first, because the errors of the other checks may quote a value.
   { summary: 'a private key cannot be stored', find: strayKeys },
   { summary: 'a BGP password cannot be stored', find: bgpPasswords },
@@ -44,7 +44,7 @@ export function refuseContentErrors(content: Content, readStored: () => unknown)
   const value = publicPart(content);
   for (const { summary, find } of CHECKS) {
     let stored: ReadonlySet<string> | undefined;
-    const isNew = ({ text }: Finding): boolean => {
+    const isNew = ({ text }: RejectedValue): boolean => {
       stored ??= new Set(Array.from(find(publicPart({ kind: 'document', value: readStored() })), (old) => old.text));
       return !stored.has(text);
     };
@@ -53,7 +53,7 @@ export function refuseContentErrors(content: Content, readStored: () => unknown)
   }
 }
 
-function detailsOf(findings: Iterable<Finding>): ErrorDetail[] {
+function detailsOf(findings: Iterable<RejectedValue>): ErrorDetail[] {
   return Array.from(Iterator.from(findings).take(ERRORS_MAX_COUNT), ({ path, message }) => ({ path, message }));
 }
 

@@ -3,7 +3,7 @@
  *
  * Older versions may have stored them, so code that writes protocol messages must still sanitize values.
  */
-import type { Finding } from './finding.ts';
+import type { RejectedValue } from './rejected-value.ts';
 
 /**
  * The fields that may contain line breaks, by the field or list that holds their object. A name alone is not enough,
@@ -18,7 +18,7 @@ const MULTILINE_FIELDS = new Map([
 ]);
 
 /** The caller has already limited depth and size. */
-export function* controlCharacters(value: unknown, path = '', holder = ''): Generator<Finding> {
+export function* controlCharacters(value: unknown, path = '', holder = ''): Generator<RejectedValue> {
   if (typeof value === 'string') {
     if (firstControl(value) >= 0)
       yield { path, message: `must not contain control characters, but contains ${nameOf(value)}`, text: value };

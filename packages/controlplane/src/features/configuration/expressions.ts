@@ -1,13 +1,13 @@
 /** Finds invalid regular expressions. */
 import { regexError } from '@flotilla/shared/runtime';
-import type { Finding } from './finding.ts';
+import type { RejectedValue } from './rejected-value.ts';
 
 /** Fields whose `…Regex` properties are regular expressions. */
 const CONDITIONS = new Set(['match', 'when', 'not', 'health', 'steps']);
 const CONTAINERS = new Set(['listeners', 'routes', 'filters', 'pools']);
 
 /** Accepts an unvalidated document, listener, route or pool. */
-export function* invalidExpressions(document: unknown): Generator<Finding> {
+export function* invalidExpressions(document: unknown): Generator<RejectedValue> {
   const valid = new Set<string>();
   for (const [path, text] of expressionsIn(document, '', false)) {
     const message = valid.has(text) ? null : regexError(text);

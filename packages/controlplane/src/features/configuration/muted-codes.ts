@@ -1,6 +1,6 @@
 /** Checks the codes in `mutedProblems`. The state machine cannot, because versions add codes without a feature level. */
 import { isObject, PROBLEM_CODES } from '@flotilla/shared';
-import type { Finding } from './finding.ts';
+import type { RejectedValue } from './rejected-value.ts';
 
 const MESSAGE = 'must begin with a code that `flotilla problems` shows';
 
@@ -8,7 +8,7 @@ const hasKnownCode = (entry: string): boolean =>
   PROBLEM_CODES.some((code) => entry === code || entry.startsWith(`${code}:`));
 
 /** Takes a document or its settings. The schema reports what is malformed. */
-export function* unknownMutedCodes(value: unknown): Generator<Finding> {
+export function* unknownMutedCodes(value: unknown): Generator<RejectedValue> {
   if (!isObject(value)) return;
   const [settings, prefix] = isObject(value['settings']) ? [value['settings'], 'settings.'] : [value, ''];
   const muted = settings['mutedProblems'];

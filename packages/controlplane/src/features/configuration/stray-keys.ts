@@ -4,9 +4,9 @@
  */
 import { isSealed } from '../../secrets/keyring.ts';
 import { PRIVATE_KEY } from '../../secrets/seal-draft.ts';
-import type { Finding } from './finding.ts';
+import type { RejectedValue } from './rejected-value.ts';
 
-export function* strayKeys(value: unknown, path = ''): Generator<Finding> {
+export function* strayKeys(value: unknown, path = ''): Generator<RejectedValue> {
   if (typeof value === 'string') {
     if (PRIVATE_KEY.test(value) && !isSealed(value))
       yield { path, message: 'contains a private key; put it in keyPem', text: value };

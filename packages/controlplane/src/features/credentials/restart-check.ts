@@ -4,7 +4,7 @@ import { type ApiResponse, CREDENTIAL_KINDS, CREDENTIAL_NAMES } from '@flotilla/
 import type { Fingerprints, NodeCredentials } from './fingerprints.ts';
 import type { Survey } from './members.ts';
 
-type Finding = ApiResponse<'GET /v1/restart-check'>['items'][number];
+type RestartCheckItem = ApiResponse<'GET /v1/restart-check'>['items'][number];
 
 /** Whether two nodes with these credentials accept each other's connections. */
 const CAN_CONNECT = {
@@ -15,17 +15,17 @@ const CAN_CONNECT = {
     (a.used.some((id) => b.accepted.includes(id)) && b.used.some((id) => a.accepted.includes(id))),
 };
 
-export function checkRestart({ reports, failures }: Survey, neededKeyIds: readonly string[]): Finding[] {
+export function checkRestart({ reports, failures }: Survey, neededKeyIds: readonly string[]): RestartCheckItem[] {
   return [
     ...failures.map(
-      ({ id, message }): Finding => ({
+      ({ id, message }): RestartCheckItem => ({
         node: id,
         status: 'warning',
         message: `its files were not checked: ${message}`,
         fix: 'Solve that, and check again.',
       }),
     ),
-    ...reports.flatMap((report): Finding[] => {
+    ...reports.flatMap((report): RestartCheckItem[] => {
       const peers = reports.filter((other) => other !== report);
       const fatal = failuresOf(report, peers, neededKeyIds);
       const status = fatal.length > 0 ? 'failure' : 'warning';

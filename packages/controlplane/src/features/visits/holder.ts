@@ -12,7 +12,7 @@
  */
 import type { Arrival, ProblemSeverity } from '@flotilla/shared';
 import type { Path } from './targets.ts';
-import type { Verdict } from './visitor.ts';
+import type { VisitVerdict } from './visitor.ts';
 
 /** Several visits fail in this time. It is longer than the move of an address, and than the restart of a proxy thread. */
 const UNREACHABLE_AFTER_MS = 8_000;
@@ -23,7 +23,7 @@ const ADMITTED_AFTER_MS = 5_000;
 interface Watch {
   path: Path;
   /** By visitor. */
-  readonly verdicts: Map<string, Verdict>;
+  readonly verdicts: Map<string, VisitVerdict>;
   /** Since when all visitors have failed, and since when no client has arrived either. Null until then. */
   failingSinceMs: number | null;
   /** Infinity once a new client has arrived at another port, so that a quiet hour does not make this one dead. */
@@ -80,7 +80,7 @@ export class Holder {
     );
   }
 
-  noteVerdict(visitor: string, key: string, verdict: Verdict): void {
+  noteVerdict(visitor: string, key: string, verdict: VisitVerdict): void {
     const watch = this.#watches.get(key);
     if (watch === undefined) return;
     if (verdict === 'failed' && !hasVerdict(watch, 'failed'))
@@ -153,5 +153,5 @@ export class Holder {
   }
 }
 
-const hasVerdict = ({ verdicts }: Watch, verdict: Verdict): boolean =>
+const hasVerdict = ({ verdicts }: Watch, verdict: VisitVerdict): boolean =>
   verdicts.values().some((item) => item === verdict);

@@ -11,7 +11,7 @@ const UNKNOWN_MAX_MS = 300_000;
 const STARTED_PER_ROUND_COUNT = 4;
 
 /** A visit fails only on a path that has worked before. Until then, its verdict is `unknown`. */
-export type Verdict = 'reached' | 'failed' | 'unknown';
+export type VisitVerdict = 'reached' | 'failed' | 'unknown';
 
 export interface HeldPath extends Path {
   readonly holder: string;
@@ -20,7 +20,7 @@ export interface HeldPath extends Path {
 interface Track {
   path: HeldPath;
   hasWorked: boolean;
-  verdict: Verdict;
+  verdict: VisitVerdict;
   failuresCount: number;
   /** Infinity during a visit. */
   dueMs: number;
@@ -28,7 +28,7 @@ interface Track {
 
 export interface VisitorOptions {
   readonly visit: (ip: string, port: number) => Promise<VisitResult>;
-  readonly onVerdict: (path: HeldPath, verdict: Verdict) => void;
+  readonly onVerdict: (path: HeldPath, verdict: VisitVerdict) => void;
   /** Whether the path has worked before this node started. */
   readonly hasWorkedBefore: (key: string) => boolean;
   readonly nowMs: () => number;
@@ -107,7 +107,7 @@ export class Visitor {
     track.dueMs = this.#options.nowMs() + pausesMs[track.verdict];
   }
 
-  #setVerdict(track: Track, verdict: Verdict): void {
+  #setVerdict(track: Track, verdict: VisitVerdict): void {
     if (verdict === track.verdict) return;
     track.verdict = verdict;
     this.#options.onVerdict(track.path, verdict);

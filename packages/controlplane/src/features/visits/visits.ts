@@ -13,7 +13,7 @@ import { Holder } from './holder.ts';
 import { HostVisits } from './host-visits.ts';
 import { type Path, Targets } from './targets.ts';
 import { visitHost, visitPort } from './visit.ts';
-import { type HeldPath, type Verdict, Visitor } from './visitor.ts';
+import { type HeldPath, type VisitVerdict, Visitor } from './visitor.ts';
 import { WorkedPaths } from './worked-paths.ts';
 
 /** In a larger cluster, only the first nodes visit, so that the number of links grows in proportion. */
@@ -27,7 +27,7 @@ const AVOID_DELAY_MS = 1_500;
 const CHECK_TIMEOUT_MS = 2_500;
 
 type Message =
-  | { readonly type: 'verdict'; readonly key: string; readonly verdict: Verdict }
+  | { readonly type: 'verdict'; readonly key: string; readonly verdict: VisitVerdict }
   | { readonly type: 'visit' | 'forget' | 'repeat'; readonly key: string }
   | { readonly type: 'avoid' | 'check'; readonly path: Path }
   | { readonly type: 'checked'; readonly path: Path; readonly isOpen: boolean };

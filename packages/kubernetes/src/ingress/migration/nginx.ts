@@ -7,7 +7,7 @@ import { ANY_HOST, nameOf, namesOf } from '../hosts.ts';
 import { ACME_PATH, textOf } from '../paths.ts';
 import { settingsOf } from '../settings.ts';
 import { isMoved } from './moved-keys.ts';
-import { differs, type Finding, type Input, lacks, partsOf, type Site } from './site.ts';
+import { differs, type MigrationIssue, type Input, lacks, partsOf, type Site } from './site.ts';
 
 const DEFAULT_CONTROLLER = 'k8s.io/ingress-nginx';
 /** These keys of the ConfigMap change no response. Any other key counts as a difference. */
@@ -44,7 +44,7 @@ export function nginxFlags(input: Input, className: string, controller: string |
   return byController.find(hasName) ?? byController[0] ?? all.find(hasName);
 }
 
-export function* compareWithNginx(site: Site, flags: Flags | undefined): Generator<Finding> {
+export function* compareWithNginx(site: Site, flags: Flags | undefined): Generator<MigrationIssue> {
   if (!settingsOf(site.ingress).isPassthrough) yield* compareTls(site, flags?.get('default-ssl-certificate') ?? '');
   if (flags !== undefined) yield* compareGlobals(site, flags);
   const { metadata, spec, status } = site.ingress;
@@ -66,7 +66,7 @@ export function* compareWithNginx(site: Site, flags: Flags | undefined): Generat
 }
 
 /** ingress-nginx serves every host over HTTPS. A section `tls` makes it redirect all hosts, even unlisted ones. */
-function* compareTls(site: Site, nginxDefault: string): Generator<Finding> {
+function* compareTls(site: Site, nginxDefault: string): Generator<MigrationIssue> {
   const { ingress, input } = site;
   const annotations = new Annotations(ingress);
   const hasTls = (ingress.spec?.tls ?? []).length > 0;
@@ -99,7 +99,7 @@ function* compareTls(site: Site, nginxDefault: string): Generator<Finding> {
   }
 }
 
-function* compareGlobals(site: Site, flags: Flags): Generator<Finding> {
+function* compareGlobals(site: Site, flags: Flags): Generator<MigrationIssue> {
   const { ingress, input, isHttpsOpen } = site;
   // ingress-nginx always has a self-signed certificate, which is enough for a CDN that does not verify it.
   if (!isHttpsOpen && !settingsOf(ingress).isPassthrough && !flags.has('default-ssl-certificate'))

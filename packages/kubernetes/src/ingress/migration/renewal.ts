@@ -2,7 +2,7 @@
 import type { KubernetesObject } from '../../translator.ts';
 import { namesOf } from '../hosts.ts';
 import type { Ingress } from '../types.ts';
-import { differs, type Finding, lacks, partsOf, type Site } from './site.ts';
+import { differs, type MigrationIssue, lacks, partsOf, type Site } from './site.ts';
 
 const GROUP = 'cert-manager.io';
 const HTTP01 = 'acme.cert-manager.io/http01-';
@@ -44,7 +44,7 @@ export interface Challenge {
 }
 
 /** Yields a finding in place of the challenges that cannot be predicted. */
-export function* challengesOf(site: Site): Generator<Challenge | Finding> {
+export function* challengesOf(site: Site): Generator<Challenge | MigrationIssue> {
   const { ingress, input } = site;
   const own = (ingress.spec?.tls ?? []).flatMap(({ secretName }) =>
     secretName ? [`${ingress.metadata.namespace}/${secretName}`] : [],
@@ -66,7 +66,7 @@ export function* challengesOf(site: Site): Generator<Challenge | Finding> {
   }
 }
 
-function* challengesFor({ metadata, spec = {} }: Certificate, { input }: Site): Generator<Challenge | Finding> {
+function* challengesFor({ metadata, spec = {} }: Certificate, { input }: Site): Generator<Challenge | MigrationIssue> {
   const { name = '', kind = 'Issuer', group = GROUP } = spec.issuerRef ?? {};
   if (group !== GROUP) return;
   const issuer = `${kind} ${name}`;

@@ -24,13 +24,16 @@ export interface Site {
   readonly defaultSecret: string | undefined;
 }
 
-export interface Finding {
+export interface MigrationIssue {
   readonly verdict: 'differs' | 'unknown';
   readonly message: string;
 }
 
-export const differs = (message: string): Finding => ({ verdict: 'differs', message });
-export const lacks = (subject: string): Finding => ({ verdict: 'unknown', message: `The input lacks ${subject}.` });
+export const differs = (message: string): MigrationIssue => ({ verdict: 'differs', message });
+export const lacks = (subject: string): MigrationIssue => ({
+  verdict: 'unknown',
+  message: `The input lacks ${subject}.`,
+});
 
 /** Splits NAMESPACE/NAME. */
 export function partsOf(reference: string): [namespace: string, name: string] {

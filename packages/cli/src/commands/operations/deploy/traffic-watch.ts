@@ -4,7 +4,7 @@ import {
   awaitsKind,
   decide,
   describeKinds,
-  type Finding,
+  type Regression,
   hasOldFailed,
   inspect,
   type LastOld,
@@ -25,10 +25,10 @@ const PROGRESS_EVERY_MS = 3_000;
 /** A release may crash soon after its start, and a small pool would have no old server left by then. */
 const WATCH_DEFAULT_MS = 15_000;
 
-export interface PoolFinding extends Omit<Finding, 'accept'> {
+export interface PoolFinding extends Omit<Regression, 'accept'> {
   readonly pool: string;
   /** A failed health check cannot be accepted. */
-  readonly accept: Finding['accept'] | 'check';
+  readonly accept: Regression['accept'] | 'check';
 }
 
 export interface Step {

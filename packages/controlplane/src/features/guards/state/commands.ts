@@ -14,7 +14,7 @@ export interface GuardBaseline extends ForGuard {
   readonly items: Baseline;
 }
 
-export interface Verdict {
+export interface StepVerdict {
   readonly result: 'healthy' | 'inconclusive' | HarmKind;
   /** Only for `inconclusive`. Requires feature level 7. */
   readonly doubt?: (typeof GUARD_DOUBTS)[number];
@@ -24,7 +24,7 @@ export interface Verdict {
 }
 
 /** Ends the watch of `stepRevision`. It has no effect if that has already ended, so a change is undone only once. */
-export interface GuardVerdict extends ForGuard, Verdict {
+export interface GuardVerdict extends ForGuard, StepVerdict {
   readonly type: 'guard.verdict';
   readonly stepRevision: number;
 }

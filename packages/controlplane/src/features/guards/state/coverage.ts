@@ -5,7 +5,7 @@
 import type { GuardSettings } from '@flotilla/shared/schema';
 import * as rule from '@flotilla/shared/harm-rule';
 import { isBroken, turnedAwayCounts, turnedAwayKey, wasDown } from './baseline.ts';
-import type { Finding } from './evidence.ts';
+import type { Harm } from './evidence.ts';
 import type { AffectedRoute, Scope } from './scope.ts';
 import { openStallsOf, outcomesOf, type Report, routeCounts, seriesKey } from './series.ts';
 import type { GuardRow } from './tables.ts';
@@ -94,7 +94,7 @@ export class Coverage {
   }
 
   /** Returns the label of each failing route, and a description. */
-  failing(baseline: ReadonlyMap<string, rule.Counts>, nowMs: number): (Finding & { readonly label: string })[] {
+  failing(baseline: ReadonlyMap<string, rule.Counts>, nowMs: number): (Harm & { readonly label: string })[] {
     return [...this.#scope.routes].flatMap(([key, route]) => {
       const { label, pools } = route;
       const { all, later, latest } = this.#routes.get(key) ?? noTraffic();
@@ -102,7 +102,7 @@ export class Coverage {
       const wasFailing = wasDown(route, baseline) || isBroken(before);
       const past = isBroken(before) ? 'it was already failing' : 'it had no healthy backend';
       const limit = rule.limitOf(wasFailing ? rule.NO_COUNTS : before);
-      const found = ({ requests, errors }: rule.Counts, what: string, kind: Finding['kind'] = 'errors') => ({
+      const found = ({ requests, errors }: rule.Counts, what: string, kind: Harm['kind'] = 'errors') => ({
         kind,
         label,
         text: `${label}: ${errors} of ${requests} requests ${what}${wasFailing ? `; ${past} before the change` : ''}`,

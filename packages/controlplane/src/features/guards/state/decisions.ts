@@ -1,7 +1,7 @@
 /** The commands with which the leader and operators decide about a guarded change. */
 import { type Context, ok, refuse } from '../../../state/context.ts';
 import type { CommandResult } from '../../../state/result.ts';
-import type { GuardBaseline, GuardDecision, GuardVerdict, Verdict } from './commands.ts';
+import type { GuardBaseline, GuardDecision, GuardVerdict, StepVerdict } from './commands.ts';
 import { endGuard, isActive, updateGuard } from './lifecycle.ts';
 import { tracksEdits } from './owned-edits.ts';
 import { advanceShift } from './shift-steps.ts';
@@ -33,7 +33,7 @@ export function applyVerdict(context: Context, command: GuardVerdict): CommandRe
 }
 
 /** Traffic says nothing about a value that is no longer in effect. */
-function qualified({ kept }: GuardRow, verdict: Verdict): Omit<Verdict, 'doubt'> & Pick<GuardRow, 'doubt'> {
+function qualified({ kept }: GuardRow, verdict: StepVerdict): Omit<StepVerdict, 'doubt'> & Pick<GuardRow, 'doubt'> {
   if (kept.length === 0 || !['healthy', 'inconclusive'].includes(verdict.result)) return verdict;
   const evidence = [`a later change has replaced ${kept.join(', ')}`, ...verdict.evidence];
   return { result: 'inconclusive', doubt: 'replaced', evidence };

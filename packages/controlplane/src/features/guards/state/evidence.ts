@@ -1,24 +1,24 @@
 /** Writes the evidence of a verdict. The texts are stored in the replicated state. Pure. */
 import { type HarmKind, STALLED_AFTER_MS } from '@flotilla/shared';
 import { EVIDENCE_MAX_COUNT } from './limits.ts';
-import type { Verdict } from './commands.ts';
+import type { StepVerdict } from './commands.ts';
 import type { GuardRow } from './tables.ts';
 import { ALL_ROUTES_LABEL, type Period, type Series } from './tally.ts';
 
 const EVIDENCE_MAX_CHARS = 500;
 
-export interface Finding {
+export interface Harm {
   readonly kind: HarmKind;
   readonly text: string;
 }
 
-export const verdict = (result: Verdict['result'], evidence: readonly string[]): Verdict => ({
+export const verdict = (result: StepVerdict['result'], evidence: readonly string[]): StepVerdict => ({
   result,
   evidence: evidence.slice(0, EVIDENCE_MAX_COUNT).map((text) => text.slice(0, EVIDENCE_MAX_CHARS).toWellFormed()),
 });
 
 /** Lists the series with the most errors first. A total that only repeats one route is left out. */
-export function describeAll(found: readonly { series: Series; harm: Period }[], row: GuardRow): Finding[] {
+export function describeAll(found: readonly { series: Series; harm: Period }[], row: GuardRow): Harm[] {
   const isTotal = ({ label }: Series): boolean => label === ALL_ROUTES_LABEL;
   return found
     .filter(

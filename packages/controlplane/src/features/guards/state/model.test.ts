@@ -11,7 +11,7 @@ import { expect, it } from 'vitest';
 import { type TestCommand, TestLog } from '../../../state-machine/testing/log.ts';
 import { readConfig } from '../../configuration/state/index.ts';
 import { backendsOf, HOSTS, Model, POOLS, type Settings, sharesOf, STEPS, type Values } from '../testing/model.ts';
-import type { Verdict } from './commands.ts';
+import type { StepVerdict } from './commands.ts';
 import { GuardSupervisor, joinDetails, type Report } from './index.ts';
 import { POLL_MS } from './limits.ts';
 
@@ -211,7 +211,7 @@ class Scenario {
     }
   }
 
-  #checkVerdict(revision: number, { result, evidence }: Verdict): void {
+  #checkVerdict(revision: number, { result, evidence }: StepVerdict): void {
     const model = this.#model;
     if (result === 'inconclusive') return;
     if (result !== 'healthy')

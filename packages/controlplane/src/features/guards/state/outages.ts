@@ -7,14 +7,14 @@ import type { ReadonlyState } from '../../../state/state.ts';
 import { ADDRESS_GRACE_MS, EMPTY_POOL_GRACE_MS, PORT_GRACE_MS } from './limits.ts';
 import { addressesWithoutHolder, poolCondition } from './availability.ts';
 import { closedKey } from './baseline.ts';
-import type { Finding } from './evidence.ts';
+import type { Harm } from './evidence.ts';
 import type { Scope } from './scope.ts';
 import type { ChangeRow } from './tables.ts';
 
 /** The errors of the ports that nodes cannot open, by node and listener. Null if a node does not report. */
 export type BindErrors = ReadonlyMap<string, Readonly<Record<string, string>> | null>;
 
-interface Outage extends Finding {
+interface Outage extends Harm {
   /** How long the outage may last before it counts as harm. */
   readonly graceMs: number;
 }
@@ -45,7 +45,7 @@ export class Outages {
   }
 
   /** Returns the outages that have outlasted their grace period. */
-  check(facts: Facts, nowMs: number): Finding[] {
+  check(facts: Facts, nowMs: number): Harm[] {
     const outages = [...this.#ofPorts(facts), ...this.#ofPools(facts), ...this.#ofAddresses(facts)];
     const sinceMs = new Map(outages.map(({ text }) => [text, this.#sinceMs.get(text) ?? nowMs]));
     this.#sinceMs = sinceMs;

@@ -7,9 +7,9 @@ import { readHistory } from '../../configuration/state/index.ts';
 import { EVIDENCE_MAX_COUNT } from './limits.ts';
 import { poolCondition } from './availability.ts';
 import { isBroken, servingKey, wasDown } from './baseline.ts';
-import type { Verdict } from './commands.ts';
+import type { StepVerdict } from './commands.ts';
 import { Coverage } from './coverage.ts';
-import { describe, describeAll, type Finding, verdict } from './evidence.ts';
+import { describe, describeAll, type Harm, verdict } from './evidence.ts';
 import { netChange } from './later-changes.ts';
 import { type BindErrors, Outages } from './outages.ts';
 import { type AffectedRoute, type Scope, scopeOf } from './scope.ts';
@@ -31,7 +31,7 @@ import { ALL_ROUTES_LABEL, allRunsOf, append, failuresOf, type Series } from './
 
 /** What the rule of `flotilla deploy` says about the two pools of a shift. */
 export interface PoolComparison {
-  readonly objections: readonly (Finding & { readonly strength: 'certain' | 'likely' | 'possible' })[];
+  readonly objections: readonly (Harm & { readonly strength: 'certain' | 'likely' | 'possible' })[];
   readonly notes: readonly string[];
 }
 
@@ -137,7 +137,7 @@ export class Watch {
   }
 
   /** Returns null while there is no verdict. `overdueMs` is negative until the time of the guard is over. */
-  judge(state: ReadonlyState, bindErrors: BindErrors, nowMs: number, overdueMs: number): Verdict | null {
+  judge(state: ReadonlyState, bindErrors: BindErrors, nowMs: number, overdueMs: number): StepVerdict | null {
     const observe = ({ bins, limit, share }: Series) => ({ bins, limit, share, startMs: this.startMs, nowMs });
     // Without a baseline, errors of a route that was not itself changed may well be old. They count only in the total.
     const judged = [...this.#series].flatMap(([key, series]) => {
@@ -191,7 +191,12 @@ export class Watch {
     return this.#isByPool && this.#coverage.newPoolShare > this.#share;
   }
 
-  #finalVerdict(state: ReadonlyState, judged: readonly Series[], silent: readonly string[], nowMs: number): Verdict {
+  #finalVerdict(
+    state: ReadonlyState,
+    judged: readonly Series[],
+    silent: readonly string[],
+    nowMs: number,
+  ): StepVerdict {
     const { total } = this.#coverage;
     const failing = this.#failing(state, judged, nowMs);
     const texts = failing.map(({ text }) => text);
@@ -235,7 +240,7 @@ export class Watch {
   }
 
   /** Describes the failures that make a verdict inconclusive, but are not clear enough for an undo. */
-  #failing(state: ReadonlyState, judged: readonly Series[], nowMs: number): Finding[] {
+  #failing(state: ReadonlyState, judged: readonly Series[], nowMs: number): Harm[] {
     const risen = judged
       .filter(({ total, limit }) => {
         const isAllFailing = total.errors > 0 && total.errors >= total.requests && limit < 1;
@@ -252,7 +257,7 @@ export class Watch {
       .filter((pool) => state.pools.get(pool)?.failOpen !== true || !this.#before.has(servingKey(pool)))
       .map((pool) => `pool ${pool} has no healthy backend`);
     return [
-      ...Array.from(new Set([...down, ...this.#outages.current]), (text): Finding => ({ kind: 'pool', text })),
+      ...Array.from(new Set([...down, ...this.#outages.current]), (text): Harm => ({ kind: 'pool', text })),
       ...this.#avoidances.current.map(findingOf),
       ...this.comparison.objections.filter(({ strength }) => strength === 'likely'),
       ...describeAll([...risen, ...untested], this.row).map(({ kind, text }) => ({
@@ -298,7 +303,7 @@ export class Watch {
   }
 }
 
-const findingOf = ({ reason, text }: rule.Avoidance): Finding => ({
+const findingOf = ({ reason, text }: rule.Avoidance): Harm => ({
   kind: reason === 'slow' ? 'latency' : 'errors',
   text,
 });

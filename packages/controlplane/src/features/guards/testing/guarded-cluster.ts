@@ -3,7 +3,7 @@ import { type AffectedBackend, type Config, routeId } from '@flotilla/shared';
 import { routeSpec } from '@flotilla/shared/schema';
 import { TestLog } from '../../../state-machine/testing/log.ts';
 import { readConfig } from '../../configuration/state/index.ts';
-import type { Verdict } from '../state/commands.ts';
+import type { StepVerdict } from '../state/commands.ts';
 import { POLL_MS } from '../state/limits.ts';
 import { GuardSupervisor, type Report } from '../state/index.ts';
 import type { GuardRow } from '../state/tables.ts';
@@ -42,7 +42,7 @@ export function sites(routes: readonly (string | object)[], more: object = {}) {
 export class GuardedCluster {
   readonly log: TestLog;
   /** What the leader has proposed, in order. */
-  readonly verdicts: Verdict[] = [];
+  readonly verdicts: StepVerdict[] = [];
   #supervisor = new GuardSupervisor();
   /** What the nodes keep for a new leader. */
   #kept: Report[] = [];

@@ -8,7 +8,7 @@ import { conflictProblems, type Problem, rejectedSyntax, spanOfPath, syntaxProbl
 /** Parsing a longer text after each pause in typing would freeze the page. */
 const SYNTAX_MAX_CHARS = 2_000_000;
 
-export type Verdict =
+export type CheckState =
   /** There is nothing to check. */
   | { readonly kind: 'unedited' }
   /** The text has changed since the last check. */
@@ -21,7 +21,7 @@ export type Verdict =
   /** The node has not judged the text. */
   | { readonly kind: 'failed'; readonly reason: string; readonly isTemporary: boolean };
 
-type Outcome = readonly [Verdict, readonly Problem[]];
+type Outcome = readonly [CheckState, readonly Problem[]];
 
 const located = (text: string, details: DryRunResponse['warnings'], severity: Problem['severity']): Problem[] =>
   details.map(({ path, message }) => ({ ...spanOfPath(text, path), severity, path, message }));
@@ -47,7 +47,7 @@ async function dryRun(text: string): Promise<Outcome> {
 }
 
 export class Checker {
-  readonly verdict = signal<Verdict>({ kind: 'unedited' });
+  readonly verdict = signal<CheckState>({ kind: 'unedited' });
   /** In the order of the text, with errors first. */
   readonly problems = signal<readonly Problem[]>([]);
   /** The result of the last valid text. It stays visible while the next one is typed. */

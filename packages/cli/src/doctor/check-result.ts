@@ -16,7 +16,7 @@ export type CheckName =
   | 'backends'
   | 'problems';
 
-export interface Finding {
+export interface CheckResult {
   readonly check: CheckName;
   /** The member that the finding is about, or null for this machine or the whole cluster. */
   readonly node: string | null;
@@ -29,10 +29,10 @@ export interface Finding {
 }
 
 export interface Findings {
-  readonly ok: (message: string) => Finding;
-  readonly skipped: (message: string) => Finding;
-  readonly warning: (message: string, fix: string) => Finding;
-  readonly failure: (message: string, fix: string) => Finding;
+  readonly ok: (message: string) => CheckResult;
+  readonly skipped: (message: string) => CheckResult;
+  readonly warning: (message: string, fix: string) => CheckResult;
+  readonly failure: (message: string, fix: string) => CheckResult;
 }
 
 export function findings(check: CheckName, node: string | null = null): Findings {
@@ -61,7 +61,7 @@ const CLOCK_FAILURE_MS = 60_000;
 
 export const CLOCK_FIX = 'Synchronize the clocks with NTP: sudo timedatectl set-ntp true';
 
-export function rateFsync(node: string | null, ms: number): Finding {
+export function rateFsync(node: string | null, ms: number): CheckResult {
   const { ok, warning, failure } = findings('disk', node);
   const time = Number.isFinite(ms) ? `at most ${Number(ms.toPrecision(2))} ms` : 'many seconds';
   const message = `${FSYNC_QUANTILE * 100} % of synced writes take ${time}`;
@@ -70,7 +70,7 @@ export function rateFsync(node: string | null, ms: number): Finding {
   return (ms > FSYNC_FAILURE_MS ? failure : warning)(message, fix);
 }
 
-export function rateFreeSpace(node: string | null, bytes: number): Finding {
+export function rateFreeSpace(node: string | null, bytes: number): CheckResult {
   const { ok, warning, failure } = findings('disk', node);
   const message = `${Math.floor(bytes / MIB).toLocaleString('en')} MiB are free`;
   if (bytes >= FREE_WARNING_BYTES) return ok(message);
@@ -78,7 +78,7 @@ export function rateFreeSpace(node: string | null, bytes: number): Finding {
 }
 
 /** `used` is null if no node is running. */
-export function rateOpenFiles(node: string | null, limit: number, used: number | null): Finding {
+export function rateOpenFiles(node: string | null, limit: number, used: number | null): CheckResult {
   const { ok, warning, failure } = findings('open-files', node);
   const message = used === null ? `this shell allows ${limit} open files` : `${used} of ${limit} files are open`;
   const fix = 'Each connection needs a file. Raise the limit: LimitNOFILE in the systemd unit, or ulimit -n.';
@@ -91,7 +91,7 @@ export function rateOpenFiles(node: string | null, limit: number, used: number |
 }
 
 /** The true offset is within `errorMs` of `offsetMs`, so a slow response alone is never reported as a wrong clock. */
-export function rateClock(node: string, offsetMs: number, errorMs: number): Finding {
+export function rateClock(node: string, offsetMs: number, errorMs: number): CheckResult {
   const { ok, warning, failure } = findings('clock', node);
   const certainMs = Math.abs(offsetMs) - errorMs;
   if (certainMs <= CLOCK_WARNING_MS)
