@@ -10,8 +10,8 @@ import { errorReply, type Reply } from '../message/reply.ts';
 import { withoutUnderscoreFields } from '../message/underscore-fields.ts';
 import { mayUpgrade } from '../message/upgrade.ts';
 import type { Exchange } from './exchange.ts';
-import { addressOf, forwardedFor } from './forwarded.ts';
-import { startTrace } from './trace-context.ts';
+import { addressOf, forwardedFor } from './headers/forwarded.ts';
+import { startTrace } from './headers/trace-context.ts';
 
 const ALLOW = [fieldOf('Allow', 'GET, HEAD, POST, PUT, PATCH, DELETE, OPTIONS, TRACE')];
 /** Headers that are left out of a TRACE response (RFC 9110 §9.3.8). */

@@ -12,24 +12,30 @@ import { poolQueueOf, upstreamPoolOf } from '../upstream/pool-factory.ts';
 import type { QueuedRequest } from '../upstream/queue-lane.ts';
 import type { BodyFraming, Refusal, UpstreamHandle, Upstreams, UpstreamUser } from '../upstream/user.ts';
 import type { Wire } from '../wire/wire.ts';
-import { BufferedRequest } from './buffered-request.ts';
+import { BufferedRequest } from './bodies/buffered-request.ts';
 import { noteConnectionAuth, releaseConnection } from './connection-auth.ts';
 import type { Exchange } from './exchange.ts';
 import { backendHead, writeRequestEnd } from './forward.ts';
-import { divert, type Hedge } from './hedge.ts';
+import { divert, type Hedge } from './retries/hedge.ts';
 import { adaptToHttp10, missedBody } from './http10.ts';
-import { logRetried, noteAssigned, noteResponseHead, noteSent, observeLatency } from './log.ts';
-import { triesOtherRelease } from './other-release.ts';
-import { beginAttempt, interruptAttempt, noteConnectFailure, recordBrokenResponse, recordHead } from './outcomes.ts';
+import { logRetried, noteAssigned, noteResponseHead, noteSent, observeLatency } from './reporting/log.ts';
+import { triesOtherRelease } from './retries/other-release.ts';
+import {
+  beginAttempt,
+  interruptAttempt,
+  noteConnectFailure,
+  recordBrokenResponse,
+  recordHead,
+} from './reporting/outcomes.ts';
 import { QueuedAttempt } from './queued-attempt.ts';
-import { ReplayBuffer } from './replay-buffer.ts';
+import { ReplayBuffer } from './bodies/replay-buffer.ts';
 import { discardUnflushed, writeInterim } from './respond.ts';
 import type { BackendSource, ResponseSender, SenderHost } from './response-sender.ts';
-import { hasUploadProgressed, responseTimeoutMs, routeTimeLeftMs } from './response-timeout.ts';
-import { afterFailure, afterRefusal, afterStale, afterStatus } from './retry.ts';
+import { hasUploadProgressed, responseTimeoutMs, routeTimeLeftMs } from './retries/response-timeout.ts';
+import { afterFailure, afterRefusal, afterStale, afterStatus } from './retries/retry.ts';
 import { STATE } from './states.ts';
-import { Tunnel } from './tunnel.ts';
-import { isUploading, setBodyWanted, Upload, type UploadHost } from './upload.ts';
+import { Tunnel } from './bodies/tunnel.ts';
+import { isUploading, setBodyWanted, Upload, type UploadHost } from './bodies/upload.ts';
 
 /** The pipeline, as its parts see it. */
 export interface AttemptHost extends SenderHost, UploadHost {

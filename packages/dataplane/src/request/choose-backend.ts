@@ -9,7 +9,7 @@ import type { Backend, Pool, RouteTable } from '../routing/table.ts';
 import { type Failure, renamedPool, Selector } from '../upstream/selector.ts';
 import { authenticatedBackend } from './connection-auth.ts';
 import type { Exchange } from './exchange.ts';
-import { wantsEvents } from './route-counts.ts';
+import { wantsEvents } from './reporting/route-counts.ts';
 
 export function choosePool(exchange: Exchange, route: RouteTable): Pool | null {
   const { context, affinity } = exchange.engine;

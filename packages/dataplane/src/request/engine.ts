@@ -9,7 +9,7 @@ import { ResponseCache } from '../cache/response-cache.ts';
 import { FilterInstances } from '../filter/instances.ts';
 import { ERRORS_LOGGED_PER_SECOND_COUNT } from '../limits.ts';
 import { type Field, fieldOf, retained } from '../message/field.ts';
-import { FailureReports } from './failure-reports.ts';
+import { FailureReports } from './reporting/failure-reports.ts';
 import { sendSubrequest } from './subrequest.ts';
 
 const SECOND_MS = 1000;

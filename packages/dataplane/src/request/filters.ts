@@ -7,7 +7,7 @@ import type { Pool } from '../routing/table.ts';
 import { choosePool } from './choose-backend.ts';
 import type { Exchange } from './exchange.ts';
 import { usePath } from './match-route.ts';
-import { identify } from './request-id.ts';
+import { identify } from './headers/request-id.ts';
 
 const NO_STEPS: readonly FilterStep[] = [];
 

@@ -14,10 +14,10 @@ import { upgradeFields } from '../message/upgrade.ts';
 import type { RouteTable } from '../routing/table.ts';
 import { FORWARDED_FOR, FORWARDED_HOST, FORWARDED_PROTO, REAL_IP } from './client-history.ts';
 import type { Exchange } from './exchange.ts';
-import { forwardedField } from './forwarded.ts';
-import { identify, REQUEST_ID } from './request-id.ts';
-import { rewriteTarget, routeEdits } from './route-edits.ts';
-import { replacedTraceFields } from './trace-context.ts';
+import { forwardedField } from './headers/forwarded.ts';
+import { identify, REQUEST_ID } from './headers/request-id.ts';
+import { rewriteTarget, routeEdits } from './headers/route-edits.ts';
+import { replacedTraceFields } from './headers/trace-context.ts';
 
 const NO_NAMES: readonly string[] = [];
 /** Fields dropped from an untrusted client, whose forwarding headers could be forged. */

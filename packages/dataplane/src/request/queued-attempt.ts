@@ -2,7 +2,7 @@
 import type { ProxiedAddresses } from '../base/connection.ts';
 import type { ReuseCheck } from '../upstream/user.ts';
 import type { Exchange } from './exchange.ts';
-import { proofFor } from './retry.ts';
+import { proofFor } from './retries/retry.ts';
 
 export abstract class QueuedAttempt {
   abstract readonly exchange: Exchange;

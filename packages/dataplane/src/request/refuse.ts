@@ -5,8 +5,8 @@ import type { RequestHead } from '../message/head.ts';
 import { errorReply, writeReply } from '../message/reply.ts';
 import type { ClientSide } from './client.ts';
 import type { HttpEngine } from './engine.ts';
-import { logRefused } from './log.ts';
-import { REQUEST_ID } from './request-id.ts';
+import { logRefused } from './reporting/log.ts';
+import { REQUEST_ID } from './headers/request-id.ts';
 
 /** Sends, counts and logs the error. The caller must close the connection or stream. */
 export function refuse(

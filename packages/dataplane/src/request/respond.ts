@@ -10,8 +10,8 @@ import { areValidTrailers, forwardableTrailers } from '../message/trailers.ts';
 import { upgradeFields } from '../message/upgrade.ts';
 import type { BodyFraming } from '../upstream/user.ts';
 import type { Exchange } from './exchange.ts';
-import { identify } from './request-id.ts';
-import { routeEdits } from './route-edits.ts';
+import { identify } from './headers/request-id.ts';
+import { routeEdits } from './headers/route-edits.ts';
 import { STATE } from './states.ts';
 
 const MASK = fieldMask(...HOP_BY_HOP);

@@ -11,9 +11,9 @@ import { FIELD } from '../message/known-fields.ts';
 import { errorReply, hasContent, type Reply } from '../message/reply.ts';
 import type { LocalSource, ResponseSource } from '../message/response-source.ts';
 import type { BodyFraming } from '../upstream/user.ts';
-import { isStreaming } from './buffered-request.ts';
+import { isStreaming } from './bodies/buffered-request.ts';
 import type { Exchange } from './exchange.ts';
-import { warn } from './log.ts';
+import { warn } from './reporting/log.ts';
 import {
   addHopFields,
   countContent,
@@ -28,8 +28,8 @@ import {
   writeLocalHead,
   writeSwitchingHead,
 } from './respond.ts';
-import { startBacklog } from './response-backlog.ts';
-import { endWait } from './route-counts.ts';
+import { startBacklog } from './bodies/response-backlog.ts';
+import { endWait } from './reporting/route-counts.ts';
 import { STATE } from './states.ts';
 
 const TRANSFORM_FAILED = 'a filter failed to transform a body';

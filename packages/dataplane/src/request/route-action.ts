@@ -11,7 +11,7 @@ import { choosePool } from './choose-backend.ts';
 import type { Exchange } from './exchange.ts';
 import { checkFile } from './file-access.ts';
 import { requestView } from './filters.ts';
-import { rewriteTarget, routeEdits } from './route-edits.ts';
+import { rewriteTarget, routeEdits } from './headers/route-edits.ts';
 import { STATE } from './states.ts';
 
 const handlers = new WeakMap<RouteSpec, ActionHandler>();

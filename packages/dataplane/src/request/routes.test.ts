@@ -6,7 +6,7 @@ import { startBackend, startFixture } from '../testing/http-fixture.ts';
 import { rawClient, rawRequest } from '../testing/raw-tcp.ts';
 import type { RawPeer } from '../testing/raw-tcp.ts';
 import { routeTo } from '../testing/snapshots.ts';
-import { rewriteTarget } from './route-edits.ts';
+import { rewriteTarget } from './headers/route-edits.ts';
 
 const get = (fields: string, target: string) =>
   `GET ${target} HTTP/1.1\r\nHost: a:81\r\n${fields}Connection: close\r\n\r\n`;

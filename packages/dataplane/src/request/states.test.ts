@@ -38,7 +38,7 @@ test('the table in the README names the owner of every mutable field of an excha
 });
 
 test('only its owner writes a field of an exchange', () => {
-  const foreign = globSync('{request,downstream,upstream}/*.ts', { cwd: SOURCES }).flatMap((path) =>
+  const foreign = globSync('{request,downstream,upstream}/**/*.ts', { cwd: SOURCES }).flatMap((path) =>
     Array.from(read(path).matchAll(WRITE), (match) => (match[1] ?? match[2])!)
       .filter((field) => groups.some(({ owner, fields }) => fields.includes(field) && owner !== path))
       .map((field) => `${path} writes ${field}`),

@@ -8,7 +8,7 @@ import { Affinity } from '../affinity/affinity.ts';
 import type { DataplaneContext } from '../base/context.ts';
 import { Timers } from '../base/timers.ts';
 import type { Exchange } from '../request/exchange.ts';
-import { mayHedge } from '../request/retry.ts';
+import { mayHedge } from '../request/retries/retry.ts';
 import type { BackendPool } from '../routing/backend-pool.ts';
 import { buildTable } from '../routing/build-table.ts';
 import { RuntimeRegistry } from '../routing/runtime-registry.ts';

@@ -1,0 +1,131 @@
+/**
+ * Decides which requests may share a response. Whatever the backend could act on must be in the key, be named in `Vary`, or
+ * make the request personal.
+ */
+import type { HeaderField } from '@flotilla/shared';
+import { AUDIENCE, type Audience, type CacheConfig } from '../../cache/policy.ts';
+import { KIND, kindOf, withoutCookies } from '../../cache/request-headers.ts';
+import { foldName } from '../../message/field-names.ts';
+import type { Field } from '../../message/field.ts';
+import { FIELD } from '../../message/known-fields.ts';
+import type { Pool } from '../../routing/table.ts';
+import type { CacheRoute } from './cache-route.ts';
+import type { Exchange } from '../exchange.ts';
+import { routeEdits } from '../headers/route-edits.ts';
+
+const CLIENT_PARAMETERS = /\b(for|by)=("[^"]*"|[^;,]*)/gi;
+/** A browser also sends this to the site's other pools, which cannot verify it. No application uses its name. */
+const DEFAULT_AFFINITY_COOKIE = /^FLOTILLA=[a-z0-9-]+\.[a-z0-9]+\.[\w-]{22}$/;
+const LISTED_NAME = /^accept(-encoding|-language|-charset)?$/;
+
+const isRemovedByRoute = ({ route }: Exchange, folded: string): boolean =>
+  route !== null && routeEdits(route.spec).request.drop.includes(folded);
+
+const isRemovedByFilter = ({ view }: Exchange, folded: string): boolean =>
+  view?.headers.dropped.includes(folded) === true;
+
+/** Returns the cookies that the backend gets, except for those with which the proxy selects a backend. */
+function applicationCookies(exchange: Exchange, pool: Pool, { ignoreCookies }: CacheConfig): string {
+  if (!exchange.head.has(FIELD.cookie) || isRemovedByRoute(exchange, 'cookie')) return '';
+  const sent = isRemovedByFilter(exchange, 'cookie') ? exchange.header('cookie') : exchange.head.field('cookie');
+  const cookies = withoutCookies(sent ?? '', ignoreCookies).replace(DEFAULT_AFFINITY_COOKIE, '');
+  const { affinity } = pool.spec;
+  if (affinity?.type !== 'cookie' || !cookies.startsWith(`${affinity.name}=`) || /[;,\s]/.test(cookies)) return cookies;
+  // The application may have a cookie with the same name, but cannot sign it.
+  const client = { pick: exchange.selector, affinityKey: exchange.engine.context.affinityKey() };
+  return exchange.engine.affinity.sessionIn(pool, affinity, client).backendId === null ? cookies : '';
+}
+
+/** What the cache has to know about a request. */
+export class CacheKey {
+  readonly text: string;
+  /** This describes the request as the backend gets it, except that a login counts even if the backend learns nothing of it. */
+  audience: Audience;
+  hasConditions = false;
+  /** False if no stored response may be used, and the response must not be stored. */
+  isCacheable: boolean;
+  readonly #cookies: string;
+  #keyed = '';
+  #kept: readonly HeaderField[] | null = null;
+
+  constructor(exchange: Exchange, route: CacheRoute, pool: Pool, config: CacheConfig) {
+    const { head, client, view, filters } = exchange;
+    // The backend would not get a field that `Connection` names, although `Vary` would count it.
+    this.isCacheable = !head.hasBody && !exchange.upgradeRequested && head.connectionNames === null;
+    this.#cookies = applicationCookies(exchange, pool, config);
+    this.audience = this.#cookies === '' ? AUDIENCE.anonymous : AUDIENCE.cookies;
+    if (client.certificateField !== null || exchange.own !== null || filters?.hasLogin === true)
+      this.audience = AUDIENCE.credentials;
+    for (const name of route.personalHeaders)
+      if (exchange.headerLines(name).length > 0) this.audience = AUDIENCE.credentials;
+    for (const field of head.fields) this.#read(field, exchange);
+    const target = view === null || view.newTarget === null ? head.target : `${head.target} ${view.newTarget}`;
+    let shape = route.digest;
+    for (const each of route.conditional) shape += filters?.hasAppliedItself(each) === true ? '+' : '-';
+    // No part can contain a line break, so different requests cannot form the same text.
+    this.text = `${shape}\n${pool.spec.name}\n${client.scheme}\n${head.host}\n${target}${this.#keyed}`;
+  }
+
+  #read(field: Field, exchange: Exchange): void {
+    switch (field.id) {
+      case FIELD.authorization:
+        return this.#readCredential(field, exchange);
+      case FIELD.forwardedProto:
+      case FIELD.forwardedHost:
+      case FIELD.forwardedOther:
+        // These reach the backend only from a trusted proxy, which may have passed them on from its client.
+        if (exchange.trusted) this.#readOther(field, exchange);
+        return;
+      case FIELD.other:
+        return this.#readOther(field, exchange);
+    }
+  }
+
+  #readOther(field: Field, exchange: Exchange): void {
+    const kind = kindOf(field.name);
+    if (kind === KIND.plain) return;
+    if (kind === KIND.credential) this.#readCredential(field, exchange);
+    else if (kind === KIND.condition) this.hasConditions = true;
+    else if (kind === KIND.keyed) {
+      const value = field.isNamed('forwarded') ? field.value.replace(CLIENT_PARAMETERS, '') : field.value;
+      this.#keyed += `\n${field.name.toLowerCase()}: ${value}`;
+    } else if (kind === KIND.accept) this.isCacheable &&= !field.hasValue('text/event-stream');
+    else this.isCacheable &&= kind === KIND.cacheControl && !/no-store/i.test(field.value);
+  }
+
+  /** A proxy in front may send an identity header without a value for each anonymous client. */
+  #readCredential({ name, value }: Field, exchange: Exchange): void {
+    const folded = foldName(name);
+    if (value !== '' && !isRemovedByRoute(exchange, folded) && !isRemovedByFilter(exchange, folded))
+      this.audience = AUDIENCE.credentials;
+  }
+
+  /** Copies the headers as the filters have left them, for a fetch that outlasts the request. */
+  keepHeaders({ view }: Exchange): void {
+    this.#kept = view?.headers.entries() ?? null;
+  }
+
+  /** Returns the key of the response for this request's values of the headers in `Vary`. */
+  variant(exchange: Exchange, vary: readonly string[]): string {
+    let key = `${this.text}\n`;
+    for (const name of vary) {
+      key += `\n${name}`;
+      if (name === 'cookie') {
+        key += `\r${this.#cookies}`;
+        continue;
+      }
+      // Other spellings count too, because CGI and PHP read `Accept_Language` as `Accept-Language`.
+      let previous = '';
+      for (const [sent, value] of this.#kept?.filter(([other]) => foldName(other) === foldName(name)) ??
+        exchange.headerLines(name)) {
+        const spelling = sent.toLowerCase();
+        key += spelling === previous ? ',' : `\r${spelling === name ? '' : spelling}:`;
+        key += LISTED_NAME.test(name)
+          ? value.toLowerCase().replace(/[ \t]*,[ \t]*/g, ',')
+          : value.replaceAll(', ', ',');
+        previous = spelling;
+      }
+    }
+    return key;
+  }
+}

@@ -1,0 +1,73 @@
+/** Fetches a response for the cache alone, while the client that has caused it gets a stale one. */
+import type { Entry } from '../../cache/entry.ts';
+import { MARK } from '../../cache/key-marks.ts';
+import type { CacheConfig } from '../../cache/policy.ts';
+import { withoutCookies } from '../../cache/request-headers.ts';
+import { type Field, fieldOf } from '../../message/field.ts';
+import type { ResponseHead } from '../../message/head.ts';
+import { FIELD } from '../../message/known-fields.ts';
+import { withoutFields } from '../../message/select-fields.ts';
+import type { RouteTable } from '../../routing/table.ts';
+import { outcomeOf, outcomeOfStatus } from '../../upstream/ending.ts';
+import { CacheFill, type Lookup, sourceOf, validatorsOf } from './cache-fill.ts';
+import { countFetch } from '../reporting/evidence.ts';
+import { backendHead } from '../forward.ts';
+import { sendSubrequest } from '../subrequest.ts';
+
+const CONDITION_NAMES = ['if-none-match', 'if-modified-since', 'if-range', 'range'];
+const TIMEOUT_MS = 30_000;
+
+/** Removes the ignored cookies. With an entry to validate, it also replaces the client's conditions with those for that entry. */
+export function fetchFields(
+  fields: readonly Field[],
+  { ignoreCookies }: CacheConfig,
+  validated: Entry | null,
+): readonly Field[] {
+  const all = validated === null ? fields : [...withoutFields(fields, CONDITION_NAMES), ...validatorsOf(validated)];
+  if (ignoreCookies === undefined) return all;
+  return all.flatMap((field) => {
+    if (field.id !== FIELD.cookie) return [field];
+    const cookies = withoutCookies(field.value, ignoreCookies);
+    return cookies === '' ? [] : [fieldOf(field.name, cookies)];
+  });
+}
+
+/** Does nothing if another request is fetching the response. */
+export function refresh(lookup: Lookup, hash: number, stale: Entry): void {
+  const { exchange, pool, key, config } = lookup;
+  const fill = new CacheFill(lookup, hash, true, stale);
+  if (!fill.isLeader) return;
+  key.keepHeaders(exchange);
+  const { target, fields } = backendHead(exchange, exchange.route as RouteTable, false);
+  const headers = fetchFields(withoutFields(fields, CONDITION_NAMES), config, fill.validated).map(
+    ({ name, value }) => [name, value] as const,
+  );
+  const count = countFetch(exchange, exchange.route as RouteTable, pool.spec.name);
+  let status = 0;
+  const stop = new AbortController();
+  const request = {
+    method: 'GET',
+    target,
+    headers,
+    clientIp: exchange.clientIp,
+    timeoutMs: TIMEOUT_MS,
+    maxBodyBytes: 0,
+    signal: stop.signal,
+  };
+  sendSubrequest(exchange.engine.context, pool, request, {
+    head(head: ResponseHead, framing, backend) {
+      ({ status } = head);
+      count(outcomeOfStatus(status));
+      if (head.status === 304 && fill.validated !== null) return void fill.confirm(head, fill.validated);
+      fill.head(head, framing, sourceOf(pool, backend));
+      if (!fill.isStoring && head.contentLength !== 0) queueMicrotask(() => stop.abort());
+    },
+    content: (buffer, start, end) => fill.content(buffer, start, end),
+    end: (hasTrailers) => fill.end(hasTrailers),
+  })
+    .catch(({ cause }: Error) => {
+      if (status === 0) count(outcomeOf({ phase: 'head', reason: String(cause), status: 502 }));
+      if (fill.isLeader) fill.refuse('failed', MARK.failing);
+    })
+    .finally(() => fill.close());
+}

@@ -1,0 +1,200 @@
+/** Tests hits, validation, ranges, stale responses and purges with real sockets. */
+import { gunzipSync } from 'node:zlib';
+import { waitFor } from '@flotilla/shared/testing';
+import { describe, expect, it } from 'vitest';
+import { FRESH, type Handler, numbered, startCachedSite, statusOf } from '../../testing/cached-site.ts';
+import { filterEvents, PROTOCOLS } from '../../testing/configured-proxy.ts';
+
+const LARGE = Buffer.from(Array.from({ length: 700_000 }, (_, at) => at % 251));
+const validating: Handler = ({ headers }, response, count) => {
+  const fields = { ...FRESH, etag: '"v1"', 'x-count': count };
+  if (headers['if-none-match'] === '"v1"') response.writeHead(304, fields).end();
+  else response.writeHead(200, fields).end('0123456789');
+};
+
+describe.each(PROTOCOLS)('over %s', (protocol) => {
+  it('serves a response that another thread has stored, with its age and a new request ID', async () => {
+    const site = await startCachedSite(({ headers }, response) =>
+      response.writeHead(200, { ...FRESH, 'x-request-id': headers['x-request-id'] }).end('page'),
+    );
+    const first = await site.get('/', { protocol });
+    await site.skip(10_000);
+    const second = await site.get('/', { protocol });
+    expect([first, second].map(statusOf)).toEqual(['fwd=miss; stored', 'hit']);
+    expect([second.text, site.seen.length, Number(second.headers.age) >= 9]).toEqual(['page', 1, true]);
+    expect(second.headers['x-request-id']).toMatch(/^[0-9a-f]+$/);
+    expect(second.headers['x-request-id']).not.toBe(first.headers['x-request-id']);
+    expect(filterEvents(site.proxies[1], 'cache')).toMatchObject({ hit: 1 });
+  });
+
+  it('stores a large chunked body, and answers HEAD from it', async () => {
+    const site = await startCachedSite((_, response) => {
+      response.writeHead(200, FRESH).write(LARGE.subarray(0, 1_000));
+      response.end(LARGE.subarray(1_000));
+    });
+    // After some hits, a thread sends the body from a file.
+    for (let count = 0; count < 6; count++) expect((await site.get('/', { protocol })).body.equals(LARGE)).toBe(true);
+    const { headers, text } = await site.get('/', { protocol, method: 'HEAD' });
+    expect([headers['content-length'], text, site.seen.length]).toEqual(['700000', '', 1]);
+  });
+
+  it.each([
+    [{ 'if-none-match': 'W/"v1"' }, 304, ''],
+    [{ 'if-none-match': '"v0"' }, 200, '0123456789'],
+    [{ range: 'bytes=2-4' }, 206, '234'],
+    [{ range: 'bytes=2-4', 'if-range': '"v0"' }, 200, '0123456789'],
+    [{ range: 'bytes=20-' }, 416, ''],
+  ])('answers %o from the cache', async (headers, status, text) => {
+    const site = await startCachedSite(validating);
+    await site.get();
+    expect(await site.get('/', { protocol, headers })).toMatchObject({ status, text });
+    expect(site.seen).toHaveLength(1);
+  });
+
+  it('validates an expired response, and updates its fields', async () => {
+    const site = await startCachedSite(validating);
+    await site.get();
+    await site.skip(61_000);
+    const [confirmed, hit] = [await site.get('/', { protocol }), await site.get('/', { protocol })];
+    expect([confirmed, hit].map(statusOf)).toEqual(['fwd=stale; fwd-status=304', 'hit']);
+    for (const each of [confirmed, hit])
+      expect(each).toMatchObject({ text: '0123456789', headers: { 'x-count': '2' } });
+  });
+});
+
+it.each([
+  ['no-lifetime', {}],
+  ['private', { 'cache-control': 'private, max-age=60' }],
+  ['no-store', { 'cache-control': 'no-store, max-age=60' }],
+  ['no-store', { ...FRESH, 'x-accel-expires': '0' }],
+  ['no-store', { ...FRESH, 'x-accel-buffering': 'No' }],
+  ['set-cookie', { ...FRESH, 'set-cookie': 'id=1' }],
+  ['vary', { ...FRESH, vary: '*' }],
+  ['incomplete', { ...FRESH, 'content-type': 'text/event-stream' }],
+])('gives the reason %s, and stores nothing', async (reason, headers) => {
+  const site = await startCachedSite(numbered(headers));
+  expect([statusOf(await site.get()), (await site.get()).text]).toEqual([`fwd=miss; detail=${reason}`, '2']);
+});
+
+it.each([
+  ['a length', { 'content-length': 10 }],
+  ['chunks', {}],
+])('does not store a body with %s that was cut off', async (_, headers) => {
+  const site = await startCachedSite((__, response) =>
+    response.writeHead(200, { ...FRESH, ...headers }).write('half', () => response.socket?.end()),
+  );
+  await expect(site.get()).rejects.toThrow();
+  site.backend.handler = numbered();
+  expect((await site.get()).text).toBe('2');
+});
+
+it('applies rules and response filters to a hit, although they come later in the list', async () => {
+  const filters = [
+    { type: 'cache' as const },
+    { type: 'compress' as const, minBytes: 1 },
+    { type: 'deny' as const, when: { header: { 'x-bad': '1' } } },
+  ];
+  const site = await startCachedSite(numbered({ ...FRESH, 'content-type': 'text/plain' }), { filters });
+  const gzip = { headers: { 'accept-encoding': 'gzip' } };
+  expect(gunzipSync((await site.get('/', gzip)).body).toString()).toBe('1');
+  expect((await site.get()).text).toBe('1');
+  expect(gunzipSync((await site.get('/', gzip)).body).toString()).toBe('1');
+  expect((await site.get('/', { headers: { 'x-bad': '1' } })).status).toBe(403);
+});
+
+it('fetches a URL again after a POST to it', async () => {
+  const site = await startCachedSite(numbered());
+  await site.get();
+  await site.get('/', { method: 'POST', body: 'x' });
+  expect([(await site.get()).text, (await site.get()).text]).toEqual(['3', '3']);
+});
+
+describe('a stale response', () => {
+  it('is served while it is refreshed in the background', async () => {
+    const site = await startCachedSite(numbered({ 'cache-control': 'max-age=60, stale-while-revalidate=60' }));
+    await site.get();
+    await site.skip(61_000);
+    expect((await site.get()).text).toBe('1');
+    await waitFor('the new response', async () => (await site.get()).text === '2');
+    expect(site.seen).toHaveLength(2);
+  });
+
+  it.each<[string, Handler]>([
+    ['a 503', numbered({}, 503)],
+    ['a reset', (_, response) => void response.socket?.resetAndDestroy()],
+  ])('replaces %s for as long as the filter says', async (_, failure) => {
+    const site = await startCachedSite(numbered(), { filters: [{ type: 'cache', staleIfErrorMs: 100_000 }] });
+    await site.get();
+    site.backend.handler = failure;
+    await site.skip(150_000);
+    const stale = await site.get();
+    expect([stale.status, stale.text, statusOf(stale)]).toEqual([200, '1', 'fwd=stale; detail=stale-if-error']);
+    await site.skip(11_000);
+    expect((await site.get()).status).toBeGreaterThan(500);
+  });
+
+  it.each([
+    ['it has must-revalidate', 'max-age=60, must-revalidate', false],
+    ['it was purged', 'max-age=60', true],
+  ])('is not served if %s', async (_, directives, isPurged) => {
+    const site = await startCachedSite(numbered({ 'cache-control': directives }));
+    await site.get();
+    site.backend.handler = numbered({}, 503);
+    await site.skip(61_000);
+    if (isPurged) site.purge({ host: 'site.test' });
+    expect((await site.get()).status).toBe(503);
+  });
+
+  it.each([
+    ['a 404', 404, {}, 502],
+    ['a 404 to a visitor with a cookie', 404, { headers: { cookie: 'a=1' } }, 502],
+    ['a DELETE', 204, { method: 'DELETE' }, 502],
+    ['a 401', 401, {}, 502],
+    ['a 401 for a wrong token', 401, { headers: { authorization: 'Bearer x' } }, 200],
+    ['the page of an editor', 200, { headers: { cookie: 'a=1' } }, 200],
+    ['a 400', 400, {}, 200],
+    ['a 429', 429, {}, 200],
+  ])('after %s, replaces an error only if its page still exists', async (_, status, request, expected) => {
+    const site = await startCachedSite(numbered());
+    await site.get();
+    await site.skip(61_000);
+    site.backend.handler = numbered({}, status);
+    expect((await site.get('/', request)).status).toBe(status);
+    site.backend.handler = (__, response) => void response.socket?.resetAndDestroy();
+    for (const method of ['HEAD', 'GET']) expect((await site.get('/', { method })).status).toBe(expected);
+  });
+
+  it('ends with a refresh that finds the page gone, but not with one that fails', async () => {
+    const site = await startCachedSite(numbered({ 'cache-control': 'max-age=60, stale-while-revalidate=600' }));
+    await site.get();
+    await site.skip(61_000);
+    site.backend.handler = numbered(FRESH, 500);
+    await waitFor('a second refresh', async () => {
+      await site.skip(2_500);
+      expect((await site.get()).text).toBe('1');
+      return site.seen.length > 2;
+    });
+    site.backend.handler = numbered({}, 410);
+    await site.skip(2_500);
+    await waitFor('the 410', async () => (await site.get()).status === 410);
+  });
+});
+
+it.each([
+  [{ host: 'site.test', pathPrefix: '/news' }, ['/news/1', '/n%65ws/2']],
+  [{ host: '*.test' }, ['/news/1', '/n%65ws/2', '/app.js']],
+  [{ host: 'other.test' }, []],
+  [{ pool: 'app', keepsImmutable: true as const }, ['/news/1', '/n%65ws/2']],
+])('the purge %o removes %o', async (purge, removed) => {
+  const site = await startCachedSite(({ url }, response) =>
+    response.writeHead(200, { 'cache-control': `max-age=60${url === '/app.js' ? ', immutable' : ''}` }).end(),
+  );
+  const visitAll = async () => {
+    for (const path of ['/news/1', '/n%65ws/2', '/app.js']) await site.get(path);
+  };
+  await visitAll();
+  site.purge(purge);
+  await visitAll();
+  await visitAll();
+  expect(site.seen.slice(3).map(({ url }) => url)).toEqual(removed);
+});
