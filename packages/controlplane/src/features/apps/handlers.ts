@@ -6,15 +6,15 @@ import { mayConfigure } from '../../api/exchange.ts';
 import { slicer } from '../../node/slicer.ts';
 import { type Sealing, sealDraft } from '../../secrets/seal-draft.ts';
 import { canonicalConfig, findContentErrors, keepCurrentValues, refuseDoubts } from '../configuration/index.ts';
-import { isUnchangedFor, outdatedCopies } from './cluster-file.ts';
-import { joinPath, within } from './file-paths.ts';
-import { maintenanceFilter, type MaintenancePage } from './maintenance.ts';
-import { invalidApps, parseApp } from './parse.ts';
-import { proposeApps, proposeDeletion, proposeMaintenance, proposeRollback } from './proposal.ts';
-import { checkFiles } from './scope.ts';
+import { isUnchangedFor, outdatedCopies } from './cluster-file/cluster-file.ts';
+import { joinPath, within } from './input/file-paths.ts';
+import { maintenanceFilter, type MaintenancePage } from './resources/maintenance.ts';
+import { invalidApps, parseApp } from './input/parse.ts';
+import { proposeApps, proposeDeletion, proposeMaintenance, proposeRollback } from './planning/proposal.ts';
+import { checkFiles } from './scope/scope.ts';
 import { type AppResult, type Exchange, submitApps } from './submit.ts';
-import type { Wish } from './target.ts';
-import { inConfigPaths, proposeWithConfig } from './with-config.ts';
+import type { Wish } from './planning/target.ts';
+import { inConfigPaths, proposeWithConfig } from './cluster-file/with-config.ts';
 
 const nameOf = ({ request }: Exchange): string => (request.params as { name: string }).name;
 

@@ -6,10 +6,10 @@ import type { Feature } from '../../node/feature.ts';
 import { findingOf } from '../../node/finding.ts';
 import { whileConfigured } from '../../node/while-configured.ts';
 import { configContext } from '../configuration/index.ts';
-import { providedRivals, takenHosts } from './rivals.ts';
+import { providedRivals, takenHosts } from './gate/rivals.ts';
 import { appRoutes } from './routes.ts';
 
-export { Holdings, type ItemKind } from './holdings.ts';
+export { Holdings, type ItemKind } from './scope/holdings.ts';
 
 const RETIRE_EVERY_MS = 5_000;
 
@@ -17,9 +17,9 @@ export const apps: Feature = (services) => ({
   routes: (app) => appRoutes(app, configContext(services), services.settings),
   loadAppKeeper: async () => {
     const { state } = services.api.host();
-    return state.apps.size + state.scopedItems.size === 0 ? undefined : import('./cluster-file.ts');
+    return state.apps.size + state.scopedItems.size === 0 ? undefined : import('./cluster-file/cluster-file.ts');
   },
-  loadAppGate: async () => (services.api.host().state.appClaims.size === 0 ? undefined : import('./gate.ts')),
+  loadAppGate: async () => (services.api.host().state.appClaims.size === 0 ? undefined : import('./gate/gate.ts')),
   attach(member) {
     const { host } = member;
     let nextMs = 0;

@@ -3,13 +3,13 @@ import { markAdmitted } from '../../host/admitted.ts';
 import type { Draft } from '../../host/cluster-host.ts';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import { EMPTY_DELTA } from '../configuration/state/index.ts';
-import { CertificateChoice } from './certificate-choice.ts';
-import { findLeftovers } from './leftovers.ts';
-import { planRoutes } from './plan-app.ts';
-import { routesOfApps } from './site.ts';
+import { CertificateChoice } from './resources/certificate-choice.ts';
+import { findLeftovers } from './planning/leftovers.ts';
+import { planRoutes } from './planning/plan-app.ts';
+import { routesOfApps } from './resources/site.ts';
 import { basisOf } from './state/basis.ts';
 import { currentVersion, keyOf, liveApps, namesIn } from './state/rows.ts';
-import { interimsOf } from './versions.ts';
+import { interimsOf } from './resources/versions.ts';
 
 export function retirement(state: ReadonlyState): Draft | null {
   // A guard may still undo the change, and the app would then need its certificates again.

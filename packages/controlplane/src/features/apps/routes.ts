@@ -16,7 +16,7 @@ import { ConfigQuery, fresh, idParameter, list, ReadQuery, validatedLater } from
 import { addRoute, type RouteResult } from '../../api/route.ts';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import { type ConfigContext, KEEP_PARAMETERS, withGuardParameters } from '../configuration/index.ts';
-import type { NodePorts } from './client-ports.ts';
+import type { NodePorts } from './resources/client-ports.ts';
 import type * as Handlers from './handlers.ts';
 import type { Visitor } from './visits.ts';
 

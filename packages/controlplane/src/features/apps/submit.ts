@@ -28,16 +28,16 @@ import {
   secretReader,
 } from '../configuration/index.ts';
 import { type DeltaRows, planDeltaRows } from '../configuration/state/index.ts';
-import type { NodePorts } from './client-ports.ts';
-import { affectedBy, effectsOfProposal, refuseAffected } from './gate.ts';
-import { itemsOfDocument, itemsOfState, locator } from './locate.ts';
-import { distinct } from './parse.ts';
-import { type Proposal, refuseUndecided } from './proposal.ts';
-import { checkProposal } from './scope.ts';
+import type { NodePorts } from './resources/client-ports.ts';
+import { affectedBy, effectsOfProposal, refuseAffected } from './gate/gate.ts';
+import { itemsOfDocument, itemsOfState, locator } from './input/locate.ts';
+import { distinct } from './input/parse.ts';
+import { type Proposal, refuseUndecided } from './planning/proposal.ts';
+import { checkProposal } from './scope/scope.ts';
 import { basisOf } from './state/basis.ts';
 import { NO_CHANGE } from './state/commands.ts';
-import type { Options } from './target.ts';
-import { versionOfApps } from './versions.ts';
+import type { Options } from './planning/target.ts';
+import { versionOfApps } from './resources/versions.ts';
 
 export interface AppParameters extends WriteParameters, GuardParameters, Pick<Options, 'edits' | 'exact'> {
   readonly ifVersion?: string;

@@ -7,13 +7,13 @@ import { byCodeUnit } from '../../state/table.ts';
 import { backendIds } from '../configuration/state/index.ts';
 import { currentDeployments } from '../deployments/index.ts';
 import { type DeploymentRow, viewOf } from '../deployments/state/index.ts';
-import { type NodePorts, urlOf } from './client-ports.ts';
-import { editsOf } from './edits.ts';
-import { isClosed } from './maintenance.ts';
-import { byOrigin, type LiveRoutes, originsOfApp, readSite, routesOfApps, withoutStates } from './site.ts';
+import { type NodePorts, urlOf } from './resources/client-ports.ts';
+import { editsOf } from './resources/edits.ts';
+import { isClosed } from './resources/maintenance.ts';
+import { byOrigin, type LiveRoutes, originsOfApp, readSite, routesOfApps, withoutStates } from './resources/site.ts';
 import { currentVersion, keyOf, liveApps, namesIn } from './state/rows.ts';
 import type { AppRow } from './state/tables.ts';
-import { appOf, existingApp, readLiveApp, versionOfApps } from './versions.ts';
+import { appOf, existingApp, readLiveApp, versionOfApps } from './resources/versions.ts';
 
 /** Comparing an app with its resources takes most of the time of a list, and rows are immutable. */
 const comparisons = new DigestCache<boolean>();

@@ -7,11 +7,11 @@ import { certificateFault } from '../../node/certificate-visit.ts';
 import type { ControlSettings } from '../../ports.ts';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import { steeringOf, virtualAddressesOf } from '../configuration/state/index.ts';
-import { mainOrigin } from './client-ports.ts';
-import { HostViews, ipsOf, listenerAt, listenersOn, OTHER_ADDRESSES, serverOf } from './host-views.ts';
-import { readRoutes } from './site.ts';
+import { mainOrigin } from './resources/client-ports.ts';
+import { HostViews, ipsOf, listenerAt, listenersOn, OTHER_ADDRESSES, serverOf } from './resources/host-views.ts';
+import { readRoutes } from './resources/site.ts';
 import { currentVersion, namesIn } from './state/rows.ts';
-import { appOf, existingApp } from './versions.ts';
+import { appOf, existingApp } from './resources/versions.ts';
 
 const VISIT_TIMEOUT_MS = 3_000;
 const NOT_ADMITTED = 'this node cannot check it, because its listener admits only some clients';

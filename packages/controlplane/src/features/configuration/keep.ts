@@ -23,7 +23,7 @@ export interface KeptApps {
   readonly locate: (detail: ErrorDetail) => ErrorDetail;
 }
 
-/** See `apps/cluster-file.ts`. */
+/** See `apps/cluster-file/cluster-file.ts`. */
 export interface AppKeeper {
   keepApps(state: ReadonlyState, document: unknown): KeptApps;
   ownedSince(state: ReadonlyState, revision: number): { name: string; keys: string[] }[];

@@ -5,7 +5,7 @@ import * as check from './checks.ts';
 import * as view from './views.ts';
 
 export interface Rule<B = never> {
-  /** The allowed query parameters and fields, separated by spaces. `apps/scope.ts` checks a body that is an `app`. */
+  /** The allowed query parameters and fields, separated by spaces. `apps/scope/scope.ts` checks a body that is an `app`. */
   readonly query?: string;
   readonly body?: string;
   readonly check?: (call: Call) => void;

@@ -5,11 +5,11 @@ import type { CommandOk } from '../../../state-machine/index.ts';
 import { type TestCommand, TestLog } from '../../../state-machine/testing/log.ts';
 import { canonicalConfig } from '../../configuration/index.ts';
 import { type ConfigCommand, planDeltaRows } from '../../configuration/state/index.ts';
-import type { NodePorts } from '../client-ports.ts';
-import { affectedBy, effectsOfProposal, judgeCommand, refuseAffected } from '../gate.ts';
-import { keepApps } from '../keep-apps.ts';
-import { maintenanceFilter, type MaintenancePage } from '../maintenance.ts';
-import { invalidApps, parseApp } from '../parse.ts';
+import type { NodePorts } from '../resources/client-ports.ts';
+import { affectedBy, effectsOfProposal, judgeCommand, refuseAffected } from '../gate/gate.ts';
+import { keepApps } from '../cluster-file/keep-apps.ts';
+import { maintenanceFilter, type MaintenancePage } from '../resources/maintenance.ts';
+import { invalidApps, parseApp } from '../input/parse.ts';
 import {
   type Proposal,
   proposeApps,
@@ -17,10 +17,10 @@ import {
   proposeMaintenance,
   proposeRollback,
   refuseUndecided,
-} from '../proposal.ts';
+} from '../planning/proposal.ts';
 import { basisOf } from '../state/basis.ts';
 import { liveApps } from '../state/rows.ts';
-import type { Options } from '../target.ts';
+import type { Options } from '../planning/target.ts';
 import { describeApp } from '../views.ts';
 
 export interface AppLogOptions extends Pick<Options, 'edits' | 'exact'> {

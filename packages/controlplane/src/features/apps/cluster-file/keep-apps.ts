@@ -1,0 +1,297 @@
+/** Puts the hosts of apps that a whole-cluster document does not mention back into it, with everything that they need. */
+import {
+  type Config,
+  type ErrorDetail,
+  interleave,
+  isSame,
+  KIND_OF,
+  type ListName,
+  type StoredListener,
+} from '@flotilla/shared';
+import {
+  freeName,
+  isBareListener,
+  type Listener,
+  partsByKey,
+  replaceRoutes,
+  type Route,
+  servesHttp,
+  siteOf,
+  wildcardOf,
+} from '@flotilla/shared/apps';
+import { ListenerSchema, NEWEST_LEVEL, RouteSchema, validateConfig } from '@flotilla/shared/schema';
+import { omitDefaults } from '@flotilla/shared/yaml';
+import type { ReadonlyState } from '../../../state-machine/index.ts';
+import { ALL_KEPT, type KeptApps } from '../../configuration/index.ts';
+import {
+  certificateReferences,
+  KINDS,
+  listenerReferences,
+  poolReferences,
+  readItem,
+  redactItem,
+  type Reference,
+  routeReferences,
+  rowsOf,
+} from '../../configuration/state/index.ts';
+import { CertificateChoice, positionOn, serverNames } from '../resources/certificate-choice.ts';
+import { type Origin, readRoutes } from '../resources/site.ts';
+import { appsDigest, keyOf, liveApps, namesIn } from '../state/rows.ts';
+import type { AppRow } from '../state/tables.ts';
+
+type Given = Partial<Record<Reference['list'], readonly unknown[]>> & {
+  readonly listeners?: readonly Partial<Listener>[];
+};
+
+/** What the apps of the same request are about to take over and to use. It is kept too. */
+interface Upcoming {
+  readonly hosts: readonly string[];
+  readonly references: readonly Reference[];
+}
+
+const ITEM_LISTS = ['pools', 'certificates', 'secrets'] as const;
+const NOTHING: Upcoming = { hosts: [], references: [] };
+
+/** Returns the document with its defaults, or null if it is malformed. What it refers to need not exist. */
+export function shapeOf(document: unknown): Config | null {
+  const shaped = validateConfig(document, ALL_KEPT, NEWEST_LEVEL, { checksRelations: false });
+  return shaped.ok ? shaped.config : null;
+}
+
+export function keepApps(state: ReadonlyState, document: unknown, upcoming = NOTHING): KeptApps {
+  const ifApps = appsDigest(state);
+  const config = shapeOf(document);
+  // The write reports the errors of a malformed document.
+  if (config === null)
+    return { document, hosts: new Set(), kept: [], lacking: [], hasSome: false, ifApps, locate: (detail) => detail };
+  const mentioned = new Set(config.listeners.filter(servesHttp).flatMap(({ routes }) => routes.map(siteOf)));
+  const omitted = ({ owns }: AppRow): string[] => namesIn(owns, 'host').filter((host) => !mentioned.has(host));
+  const rows = liveApps(state).filter((row) => omitted(row).length > 0);
+  const hosts = new Set([...rows.flatMap(omitted), ...upcoming.hosts]);
+  // A team sets a secret before its app uses it, and the author of the document does not know of it.
+  const ofTeams = Array.from(state.scopedItems.keys(), (key) => {
+    const [kind, name = ''] = key.split('/');
+    return { list: kind === 'secret' ? 'secrets' : 'certificates', name } as const;
+  });
+  const given = document as Given;
+  const origins = [...readRoutes(state, hosts).values()].flat();
+  const placed = placeOrigins(
+    state,
+    { given, config },
+    Map.groupBy(origins, ({ listener }) => listener.name),
+  );
+  const owned = (list: 'pools' | 'certificates') =>
+    rows.flatMap(({ owns }) => namesIn(owns, KIND_OF[list])).map((name) => ({ list, name }));
+  const needed = [
+    ...owned('pools'),
+    ...owned('certificates'),
+    ...origins.flatMap(({ routes }) => routes.flatMap(routeReferences)),
+    ...placed.needed,
+    ...ofTeams,
+    ...upcoming.references,
+  ];
+  const missing = missingItems(state, config, needed);
+  // The stored order is kept, so that an unchanged document changes nothing.
+  const inOrder = (list: ListName, items: readonly unknown[]): unknown[] => {
+    const byName = new Map(items.map((item) => [(item as { name: string }).name, item]));
+    if (byName.size < items.length) return [...items];
+    const stored = new Set((state.order.get(list) ?? []).filter((name) => byName.has(name)));
+    const names = interleave(new Set(config[list].map(({ name }) => name)), stored);
+    return [...new Set([...names, ...byName.keys()])].flatMap((name) => byName.get(name) ?? []);
+  };
+  const lists = ITEM_LISTS.map((list) => [
+    list,
+    inOrder(list, [...(given[list] ?? []), ...missing.flatMap(({ list: its, item }) => (its === list ? [item] : []))]),
+  ]);
+  const shared = missing.filter(({ key }) => !state.appClaims.has(key) && !state.scopedItems.has(key));
+  // An HTTPS listener that only apps have used closes with the last of them, although a saved file still has it.
+  const isClosed = ({ tls }: Partial<Listener>, at: number): boolean =>
+    upcoming === NOTHING &&
+    Boolean(tls) &&
+    !tls?.certificates?.length &&
+    config.listeners.slice(at, at + 1).some(isBareListener);
+  const listeners = inOrder(
+    'listeners',
+    placed.listeners.filter((listener, at) => !isClosed(listener, at)),
+  );
+  const result = { ...given, listeners, ...Object.fromEntries(lists) };
+  const names = rows.map(({ name }) => name);
+  const uploaders = missing.flatMap(({ key }) => state.scopedItems.get(key)?.[0] ?? []);
+  const lacking = names.length > 0 ? names : [...new Set(uploaders)];
+  return {
+    ...{ document: result, hosts, lacking, ifApps, locate: originalPaths(state, given, result, hosts) },
+    kept: [
+      ...names.map((name) => `apps.${name}`),
+      ...placed.kept,
+      ...shared.map(({ list, name }) => `${list}.${name}`),
+    ],
+    hasSome: [...mentioned].some((host) => state.appClaims.has(keyOf('host', host))),
+  };
+}
+
+/**
+ * A listener of the document gets the routes if it has the same sockets, or the same name. Otherwise the stored listener
+ * stays with all its settings, because they may restrict access.
+ */
+function placeOrigins(
+  state: ReadonlyState,
+  { given, config }: { given: Given; config: Config },
+  byListener: ReadonlyMap<string, readonly Origin[]>,
+) {
+  const listeners = [...(given.listeners ?? [])];
+  const [kept, needed]: [string[], Pick<Reference, 'list' | 'name'>[]] = [[], []];
+  const sockets = ({ port, protocol, addresses = [] }: StoredListener): string => [port, protocol, ...addresses].join();
+  const stored = (state.order.get('listeners') ?? []).flatMap((name) => state.listeners.get(name) ?? []);
+  const ownRows = stored.filter(({ name }) => state.appClaims.has(keyOf('listener', name)));
+  for (const row of stored.filter(({ name }) => byListener.has(name))) {
+    const origins = byListener.get(row.name) ?? [];
+    const tests = [
+      (item: StoredListener) => sockets(item) === sockets(row),
+      (item: StoredListener) => item.name === row.name && item.protocol === row.protocol,
+    ];
+    const at = ownRows.includes(row)
+      ? undefined
+      : tests.map((test) => config.listeners.findIndex(test)).find((found) => found !== -1);
+    const certificates = neededCertificates(state, config, { row, origins, target: config.listeners[at ?? -1] });
+    needed.push(...certificates.map((name) => ({ list: 'certificates' as const, name })));
+    if (at !== undefined) {
+      listeners[at] = withOrigins(listeners[at] ?? {}, { row, origins, certificates, shaped: config.listeners[at] });
+      continue;
+    }
+    const name = freeName(
+      row.name,
+      listeners.flatMap((item) => item.name ?? []),
+    );
+    const isTaken = listeners.some((item) => item.name === row.name);
+    const entries = Object.entries(row.tls?.certificateByName ?? {}).filter(([, item]) => certificates.includes(item));
+    const tls = row.tls && {
+      ...row.tls,
+      certificates: [],
+      ...(row.tls.certificateByName && { certificateByName: Object.fromEntries(entries) }),
+    };
+    const settings = omitDefaults(ListenerSchema, {
+      ...row,
+      name: isTaken ? name : row.name,
+      tls,
+      routes: [],
+    }) as Listener;
+    listeners.push(withOrigins(settings, { row, origins, certificates }));
+    needed.push(...listenerReferences(row));
+    if (!ownRows.includes(row)) kept.push(`listeners.${row.name}`);
+  }
+  return { listeners, kept, needed };
+}
+
+interface Insertion {
+  readonly row: StoredListener;
+  readonly origins: readonly Origin[];
+  readonly certificates: readonly string[];
+  readonly shaped?: StoredListener | undefined;
+}
+
+function withOrigins(
+  listener: Partial<Listener>,
+  { row, origins, certificates, shaped }: Insertion,
+): Partial<Listener> {
+  const short = (route: Route) => omitDefaults(RouteSchema, route) as Route;
+  const own = listener.routes ?? [];
+  const hosts = new Set(origins.map(({ host }) => host));
+  const others = row.routes.filter((route) => !hosts.has(siteOf(route)));
+  // If the other routes are still those of the cluster, so is the order, and an unchanged document changes nothing.
+  const isAsStored =
+    own.length === (shaped?.routes.length ?? 0) &&
+    isSame(
+      others.map(({ match }) => match),
+      (shaped?.routes ?? []).map(({ match }) => match),
+    );
+  const rest = own.values();
+  const routes = isAsStored
+    ? row.routes.map((route) => (hosts.has(siteOf(route)) ? short(route) : (rest.next().value as Route)))
+    : replaceRoutes(own, new Map(origins.map(({ host, routes: stored }) => [host, stored.map(short)])));
+  if (row.tls === null) return { ...listener, routes };
+  const listed = listener.tls?.certificates ?? [];
+  const all = [...new Set([...listed, ...certificates])];
+  const positions = listed.map((name) => positionOn(row, name));
+  const isInOrder = positions.every((position, at) => position > (positions[at - 1] ?? -1));
+  const byName = listener.tls?.certificateByName;
+  const choice = new Map(
+    Object.entries(row.tls.certificateByName ?? {}).filter(([host, name]) => hosts.has(host) && all.includes(name)),
+  );
+  const tls = {
+    ...listener.tls,
+    certificates: isInOrder ? all.toSorted((a, b) => positionOn(row, a) - positionOn(row, b)) : all,
+    ...(byName && { certificateByName: { ...Object.fromEntries(choice), ...byName } }),
+  };
+  return { ...listener, tls, routes };
+}
+
+/** Returns the listener's certificates that belong to the apps, and the shared ones that the document does not replace. */
+function neededCertificates(
+  state: ReadonlyState,
+  config: Config,
+  { row, origins, target }: Pick<Insertion, 'row' | 'origins'> & { target: StoredListener | undefined },
+): string[] {
+  if (row.tls === null) return [];
+  const listed = new Set(target?.tls?.certificates);
+  const covered = new Set(config.certificates.flatMap((item) => (listed.has(item.name) ? serverNames(item) : [])));
+  const choice = new CertificateChoice(state);
+  const owners = new Set(origins.map(({ host }) => state.appClaims.get(keyOf('host', host))));
+  const shared = origins.flatMap(({ host }) => {
+    if (covered.has(host) || covered.has(wildcardOf(host))) return [];
+    return choice.chosen(row.name, host) ?? (listed.size === 0 ? (row.tls?.certificates[0] ?? []) : []);
+  });
+  const wanted = new Set(shared);
+  const isOwned = (name: string): boolean => owners.has(state.appClaims.get(keyOf('certificate', name)) ?? '');
+  const isOwnListener = state.appClaims.has(keyOf('listener', row.name));
+  return row.tls.certificates.filter((name) => isOwnListener || wanted.has(name) || isOwned(name));
+}
+
+/** Returns the stored items that the document lacks, including those that they refer to, in their stored order. */
+function missingItems(state: ReadonlyState, config: Config, needed: readonly Pick<Reference, 'list' | 'name'>[]) {
+  const described = partsByKey(config);
+  const missing = new Set<string>();
+  const queue = [...needed];
+  for (const { list, name } of queue) {
+    const key = `${KIND_OF[list]}/${name}`;
+    if (described.has(key) || missing.has(key)) continue;
+    missing.add(key);
+    const [pool, certificate] = [rowsOf(state, 'pools').get(name), state.certificates.get(name)];
+    if (list === 'pools' && pool) queue.push(...poolReferences(pool));
+    if (list === 'certificates' && certificate) queue.push(...certificateReferences(certificate));
+  }
+  return ITEM_LISTS.flatMap((list) =>
+    (state.order.get(list) ?? []).flatMap((name) => {
+      const key = `${KIND_OF[list]}/${name}`;
+      if (!missing.has(key)) return [];
+      return {
+        list,
+        name,
+        key,
+        item: omitDefaults(KINDS[list].schema, redactItem(readItem(state, list, name) as object)),
+      };
+    }),
+  );
+}
+
+/** Returns a function that translates a path in `result` to one in the given document, or to the name of an app. */
+export function originalPaths(state: ReadonlyState, given: Given, result: Given, hosts: ReadonlySet<string>) {
+  return ({ path, message }: ErrorDetail): ErrorDetail => {
+    const [, list = '', at, routeAt, rest = ''] = /^(\w+)\[(\d+)\](?:\.routes\[(\d+)\])?(.*)$/.exec(path) ?? [];
+    const itemsIn = (document: Given) => (document as Record<string, readonly Partial<Listener>[]>)[list] ?? [];
+    const item = itemsIn(result)[Number(at)];
+    if (item === undefined) return { path, message };
+    const isAt = (other: Partial<Listener> | undefined): boolean => other?.name === item.name;
+    const givenAt = isAt(itemsIn(given)[Number(at)]) ? Number(at) : itemsIn(given).findIndex(isAt);
+    const owner = givenAt === -1 ? `${list}.${item.name}` : `${list}[${givenAt}]`;
+    const isInserted = (route: Route): boolean => servesHttp(item as Listener) && hosts.has(siteOf(route));
+    const appOf = (route: Route): string => state.appClaims.get(keyOf('host', siteOf(route))) ?? siteOf(route);
+    const routeText = (index: number, prefix = ''): string => {
+      const routes = item.routes ?? [];
+      if (routes[index] && isInserted(routes[index]))
+        return prefix === '' ? `a route of app ${appOf(routes[index])}` : `apps.${appOf(routes[index])}`;
+      return `${prefix}routes[${routes.slice(0, index).filter((route) => !isInserted(route)).length}]`;
+    };
+    const text = message.replaceAll(/(?<![.\w])routes\[(\d+)\]/g, (_, index: string) => routeText(Number(index)));
+    return { path: (routeAt === undefined ? owner : routeText(Number(routeAt), `${owner}.`)) + rest, message: text };
+  };
+}

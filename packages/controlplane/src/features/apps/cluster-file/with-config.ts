@@ -1,0 +1,99 @@
+/** Applies apps together with the rest of the configuration, which is valid only once they are placed in it. */
+import type { Config, ErrorDetail } from '@flotilla/shared';
+import { namesOf, servesHttp, siteOf } from '@flotilla/shared/apps';
+import { ConfigSchema, KEPT_KEY, NEWEST_LEVEL, validateConfig } from '@flotilla/shared/schema';
+import { omitDefaults } from '@flotilla/shared/yaml';
+import type { ReadonlyState } from '../../../state-machine/index.ts';
+import { ALL_KEPT, findContentErrors, invalidInput, withPaths } from '../../configuration/index.ts';
+import { keptValues, planDocument, readList, stateAfter } from '../../configuration/state/index.ts';
+import { refuseConflicts } from '../planning/batch.ts';
+import { keepApps, originalPaths } from './keep-apps.ts';
+import { previewDelta } from '../planning/leftovers.ts';
+import { itemsOfDocument, locator } from '../input/locate.ts';
+import { within } from '../input/file-paths.ts';
+import { type Proposal, proposeApps } from '../planning/proposal.ts';
+import { keyOf, liveApp, namesIn } from '../state/rows.ts';
+import type { Options, Wish } from '../planning/target.ts';
+
+const inConfig = within('config');
+
+const invalidDocument = (errors: readonly ErrorDetail[]) => withPaths(inConfig, invalidInput('configuration', errors));
+
+/** Runs a step whose errors have paths in the configuration. */
+export function inConfigPaths<T>(step: () => T): T {
+  try {
+    return step();
+  } catch (error) {
+    throw withPaths(inConfig, error);
+  }
+}
+
+function shape(document: unknown, keys = ALL_KEPT): Config {
+  const shaped = validateConfig(document, keys, NEWEST_LEVEL, { checksRelations: false });
+  if (!shaped.ok) throw invalidDocument(shaped.errors);
+  return shaped.config;
+}
+
+/** `config` must be canonical, and its secrets encrypted. */
+export function proposeWithConfig(
+  state: ReadonlyState,
+  wishes: readonly Wish[],
+  config: object,
+  options: Options,
+): Proposal {
+  const content = findContentErrors({ kind: 'document', value: config });
+  if (content.length > 0) throw invalidDocument(content);
+  const hosts = new Map(
+    wishes.flatMap(({ app }) =>
+      [...app.hosts, ...namesIn(liveApp(state, app.app)?.owns ?? [], 'host')].map((host) => [host, app.app] as const),
+    ),
+  );
+  const own = shape(config);
+  refuseConflicts(misplacedRoutes(own, hosts));
+  const newHosts = [...hosts.keys()].filter((host) => !state.appClaims.has(keyOf('host', host)));
+  const references = wishes.flatMap((wish) => wish.references);
+  const kept = inConfigPaths(() => keepApps(state, config, { hosts: newHosts, references }));
+  const base = stateAfter(state, planDocument(state, shape(kept.document, keptValues(state))));
+  const proposal = proposeApps(base, wishes, options);
+  const removed = new Set(
+    Object.entries(proposal.delta.removed).flatMap(([list, names]) => names.map((name) => `${list}.${name}`)),
+  );
+  // What the configuration itself defines stays, even if no app needs it any more.
+  const spared = (list: 'listeners' | 'pools' | 'certificates') =>
+    proposal.delta.removed[list].filter((name) => !namesOf(own[list]).includes(name));
+  const delta = {
+    ...proposal.delta,
+    removed: { listeners: spared('listeners'), pools: spared('pools'), certificates: spared('certificates') },
+  };
+  const result = previewDelta(base, delta).after;
+  const certificates = readList(result, 'certificates').map((item) =>
+    item.keyPem !== '' && item.keyPem === state.certificates.get(item.name)?.keyPem
+      ? { ...item, keyPem: KEPT_KEY }
+      : item,
+  );
+  const lists = { listeners: readList(result, 'listeners'), pools: readList(result, 'pools'), certificates };
+  const document = {
+    ...(kept.document as object),
+    listeners: [],
+    pools: [],
+    certificates: [],
+    ...(omitDefaults(ConfigSchema, lists) as object),
+  };
+  const original = originalPaths(state, config, document, kept.hosts);
+  const names = new Set(wishes.map(({ app }) => `apps.${app.app}`));
+  return {
+    ...{ ...proposal, document, delta: { ...delta, listeners: [], pools: [], certificates: [] } },
+    kept: [...proposal.kept, ...kept.kept.filter((path) => !names.has(path) && !removed.has(path))],
+    locate: locator(proposal.targets, itemsOfDocument(document), (detail) => inConfig(original(detail))),
+  };
+}
+
+function misplacedRoutes({ listeners }: Config, apps: ReadonlyMap<string, string>): ErrorDetail[] {
+  return listeners.flatMap((listener, at) =>
+    (servesHttp(listener) ? listener.routes : []).flatMap((route, index) => {
+      const app = apps.get(siteOf(route));
+      const message = `${siteOf(route)} belongs to app ${app}; move the route into its file`;
+      return app === undefined ? [] : { path: `config.listeners[${at}].routes[${index}]`, message };
+    }),
+  );
+}

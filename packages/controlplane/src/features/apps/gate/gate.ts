@@ -1,0 +1,77 @@
+/** Refuses a write by which an app that it does not name would lose something. Every write of the configuration passes here. */
+import { type AffectedApp, isObject } from '@flotilla/shared';
+import { siteOf } from '@flotilla/shared/apps';
+import type { ReadonlyState } from '../../../state-machine/index.ts';
+import type { Intention } from '../../configuration/index.ts';
+import {
+  type ConfigCommand,
+  type DeltaRows,
+  planConfigCommand,
+  routesWithKey,
+} from '../../configuration/state/index.ts';
+import { refuseConflicts } from '../planning/batch.ts';
+import { type Effect, effectsOf } from './effects.ts';
+import type { Proposal } from '../planning/proposal.ts';
+import { keyOf, namesIn } from '../state/rows.ts';
+import type { Target } from '../planning/target.ts';
+
+const EFFECTS_MAX_COUNT = 5;
+/** A longer list of apps is of no use in a hint. */
+const HINTED_MAX_COUNT = 20;
+
+/** Groups effects by app. `changeApps` lists the apps that may lose something. */
+export function affectedBy(effects: readonly Effect[], changeApps: string | undefined): AffectedApp[] {
+  const decided = new Set(changeApps?.split(','));
+  return Array.from(
+    Map.groupBy(effects, ({ app }) => app),
+    ([name, own]) => {
+      const losses = own.filter(({ isLoss }) => isLoss);
+      const texts = [...new Set([...losses, ...own].map(({ text }) => text))];
+      const needsDecision = losses.length > 0 && !decided.has(name) && !decided.has('*');
+      return { name, effects: texts.slice(0, EFFECTS_MAX_COUNT), needsDecision };
+    },
+  );
+}
+
+/** A command that is invalid, or whose precondition fails, affects nobody, because the state machine rejects it. */
+export function judgeCommand(state: ReadonlyState, command: ConfigCommand, intention: Intention): AffectedApp[] {
+  const planned = planConfigCommand(state, command);
+  if (!planned.ok) return [];
+  const named = keysOfRoute(state, command).flatMap((key) => state.appClaims.get(key) ?? []);
+  const isForAll = command.type === 'config.rollback' || intention.isReplacement === true;
+  return affectedBy(effectsOf(state, planned.plan, new Set(named)), isForAll ? '*' : intention.changeApps);
+}
+
+/** The write of a route names an app if it has the name of one of the app's routes, or forwards to one of its pools. */
+function keysOfRoute(state: ReadonlyState, command: ConfigCommand): string[] {
+  if (!('kind' in command) || command.kind !== 'route') return [];
+  const pool = 'value' in command && isObject(command.value) ? command.value['pool'] : undefined;
+  return [
+    ...routesWithKey(state, command).map((route) => keyOf('host', siteOf(route))),
+    ...(typeof pool === 'string' ? [keyOf('pool', pool)] : []),
+  ];
+}
+
+/** `rows` are those of the proposal's delta. */
+export function effectsOfProposal(state: ReadonlyState, proposal: Proposal, rows: DeltaRows): Effect[] {
+  const { targets, apps, document, restores } = proposal;
+  const planned = document === undefined ? rows : planConfigCommand(state, { v: 1, type: 'config.replace', document });
+  // A directory has every app, so an app that it leaves unchanged is not named.
+  const isChanged = (at: number): boolean => document !== undefined || apps[at]?.change !== 'unchanged';
+  const named = targets.filter((target, at) => isChanged(at) && (restores !== undefined || isSameSite(target)));
+  const names = named.flatMap(({ app, previous }) => previous?.name ?? app.app);
+  return planned.ok ? effectsOf(state, planned.plan, new Set(names)) : [];
+}
+
+/** A file that has none of the app's hosts is more likely a copy, or the file of another team with the same name. */
+const isSameSite = ({ app, previous }: Target): boolean =>
+  previous === undefined || namesIn(previous.owns, 'host').some((host) => app.hosts.includes(host));
+
+export function refuseAffected(affected: readonly AffectedApp[]): void {
+  const open = affected.filter(({ needsDecision }) => needsDecision);
+  const details = open.flatMap(({ name, effects }) => effects.map((message) => ({ path: `app ${name}`, message })));
+  const apps = open.length === 1 ? `app ${open[0]?.name}` : `${open.length} apps`;
+  const list = affected.length > HINTED_MAX_COUNT ? '*' : affected.map(({ name }) => name).join(',');
+  const hint = `Make the change in the file of the app. If it is meant as it is, add ?changeApps=${list}`;
+  refuseConflicts(details, `this would change ${apps} as follows`, hint);
+}

@@ -1,0 +1,83 @@
+/** Applying an app keeps the states of its backends and its renewed certificates, unless the file has changed them. */
+import { isSame } from '@flotilla/shared';
+import { type App, type Certificate, covers } from '@flotilla/shared/apps';
+import { certificateFacts } from '@flotilla/shared/runtime';
+import { KEPT_KEY } from '@flotilla/shared/schema';
+import { backendKey, type ReadonlyState } from '../../../state-machine/index.ts';
+import { readHistory } from '../../configuration/state/index.ts';
+import { certificatePath, joinPath } from '../input/file-paths.ts';
+import { invalidApps } from '../input/parse.ts';
+import { entryOf, type Site, type SitePool } from '../resources/site.ts';
+import type { Wish } from './target.ts';
+
+export interface Keeping {
+  readonly state: ReadonlyState;
+  readonly wish: Wish;
+  readonly exact: boolean;
+  /** The site of the file, and that of the last applied one. Both have their states. */
+  readonly wanted: Site;
+  readonly applied: Site;
+  readonly appliedApp: App | undefined;
+  /** Collects the paths that keep their value although the file differs. */
+  readonly kept: string[];
+}
+
+/** Whether the file's value replaces the current one. A rollback never changes these values by itself. */
+const prevails = ({ exact, wish }: Keeping, isChanged: boolean): boolean =>
+  exact || (isChanged && wish.restores === undefined);
+
+export function withStates(keeping: Keeping, pool: SitePool): SitePool {
+  const statesIn = ({ pools }: Site) =>
+    new Map(entryOf(pools, pool.name)?.backends.map(({ id, state }) => [id, state]));
+  const [wanted, applied] = [statesIn(keeping.wanted), statesIn(keeping.applied)];
+  const backends = pool.backends.map((backend) => {
+    const given = wanted.get(backend.id);
+    const current = keeping.state.backends.get(backendKey(pool.name, backend.id))?.config.state;
+    if (given === undefined || current === undefined) return { ...backend, state: current ?? given ?? backend.state };
+    if (given === current || prevails(keeping, given !== (applied.get(backend.id) ?? 'enabled')))
+      return { ...backend, state: given };
+    keeping.kept.push(`pools.${pool.name}.backends.${backend.id}.state`);
+    return { ...backend, state: current };
+  });
+  return { ...pool, backends };
+}
+
+/** Returns the certificate to write, or nothing if the stored one stays. */
+export function changedCertificate(
+  keeping: Keeping,
+  name: string,
+  { acme }: Site['certificates'][string],
+): Certificate[] {
+  const { state, wish, appliedApp } = keeping;
+  const stored = state.certificates.get(name);
+  if (acme !== undefined) return isSame(stored?.acme, acme) ? [] : [{ name, acme }];
+  const given = wish.app.certificates?.find((item) => item.name === name);
+  if (given === undefined || given.acme) return [];
+  // A stored certificate that lacks a name of the file's is not its renewal.
+  const hosts = wish.app.hosts.filter((host) => covers(given, host));
+  const isUsable = (item: Certificate | null | undefined): boolean =>
+    !!item && !item.acme && !item.keyPem === !given.keyPem && hosts.every((host) => covers(item, host));
+  if (stored === undefined || !isUsable(stored)) return [withKey(keeping, given, isUsable)];
+  if (stored.certPem === given.certPem) return [];
+  const applied = appliedApp?.certificates?.find((item) => item.name === name);
+  const issuedMs = (pem = ''): number => certificateFacts(pem)?.notBeforeMs ?? Number.NaN;
+  const isOutdated = stored.keyPem !== '' && issuedMs(given.certPem) < issuedMs(stored.certPem);
+  if (prevails(keeping, applied === undefined ? !isOutdated : applied.certPem !== given.certPem)) return [given];
+  keeping.kept.push(`certificates.${name}`);
+  return [];
+}
+
+/** Versions have no private keys, so a rollback takes a removed or replaced certificate from the history. */
+function withKey(
+  { state, wish }: Keeping,
+  given: Certificate,
+  isUsable: (item?: Certificate | null) => boolean,
+): Certificate {
+  const { name, keyPem } = given;
+  if (keyPem !== KEPT_KEY) return given;
+  const history = wish.restores === undefined ? [] : readHistory(state);
+  const earlier = history.map(({ undo }) => entryOf(undo.certificates ?? {}, name)).find(isUsable);
+  if (earlier) return earlier;
+  const path = joinPath(wish.prefix, certificatePath(wish.app, name, '.keyPem'));
+  throw invalidApps([{ path, message: `the cluster has no key of certificate "${name}"; apply a file that has it` }]);
+}

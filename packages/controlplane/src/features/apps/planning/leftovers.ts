@@ -1,0 +1,165 @@
+/** Decides which of the listeners, pools and certificates that apps no longer need are removed. Nothing in use is. */
+import { type ErrorDetail, isSame, LEVEL_OF, type StoredListener } from '@flotilla/shared';
+import { type App, namesOf } from '@flotilla/shared/apps';
+import { clusterLevel, type ReadonlyState } from '../../../state-machine/index.ts';
+import { type Delta, planDeltaRows, rowsOf, servedCertificate, stateAfter } from '../../configuration/state/index.ts';
+import { hostsOfTarget } from './build-delta.ts';
+import { CertificateChoice, serverNames } from '../resources/certificate-choice.ts';
+import { joinPath } from '../input/file-paths.ts';
+import { invalidApps } from '../input/parse.ts';
+import { type LiveRoutes, storedListener } from '../resources/site.ts';
+import { currentVersion, keyOf, namesIn } from '../state/rows.ts';
+import type { AppRow } from '../state/tables.ts';
+import type { Options, Target } from './target.ts';
+import { Uses, userText } from './uses.ts';
+import { appOf } from '../resources/versions.ts';
+
+export interface Leftovers {
+  readonly removals: Pick<Delta, 'removed' | 'unlisted'>;
+  /** The keys of certificates that an app keeps until their successors are issued. */
+  readonly interim: ReadonlyMap<Target, readonly string[]>;
+  readonly warnings: readonly ErrorDetail[];
+}
+
+/** Returns the state after a delta, and its users. The references in it are not checked. */
+export function previewDelta(state: ReadonlyState, delta: Delta): { after: ReadonlyState; uses: Uses } {
+  const rows = planDeltaRows(state, delta);
+  if (!rows.ok) throw invalidApps(rows.details);
+  const after = stateAfter(state, rows.plan);
+  return { after, uses: new Uses(after, new CertificateChoice(after, state, Object.keys(rows.plan.certificates))) };
+}
+
+export function findLeftovers(
+  state: ReadonlyState,
+  live: LiveRoutes,
+  targets: readonly Target[],
+  { delta, isOfTeam }: { readonly delta: Delta } & Pick<Options, 'isOfTeam'>,
+): Leftovers {
+  const owned = new Set(targets.flatMap(({ owns }) => [...(owns ?? [])]));
+  const candidates = new Map(
+    targets.flatMap((target) =>
+      [
+        ...target.leftovers,
+        ...droppedUpload(state, target.previous, target.owns && target.app).map((name) => keyOf('certificate', name)),
+      ]
+        .filter((key) => !owned.has(key))
+        .map((key) => [key, target] as const),
+    ),
+  );
+  const left = targets.flatMap((target) =>
+    hostsOfTarget(target)
+      .flatMap((host) => live.get(host) ?? [])
+      .map(({ listener }) => listener.name)
+      .filter((name) => !target.origins.some(({ listener }) => listener.name === name)),
+  );
+  const [interim, warnings] = [new Map<Target, string[]>(), [] as ErrorDetail[]];
+  if (candidates.size + left.length === 0) return { removals: { removed: delta.removed }, interim, warnings };
+  const { after, uses } = previewDelta(state, delta);
+  const gone = new Set<string>();
+  /** Removes an item unless it has a user that stays. */
+  const decide = (key: string, users: readonly string[]): void => {
+    const [user, target] = [users.find((other) => !gone.has(other)), candidates.get(key)];
+    if (user === undefined) gone.add(key);
+    else if (target?.previous?.owns.includes(key))
+      warnings.push({
+        path: joinPath(target.prefix, 'app'),
+        message: `${userText(key)} stays, but no longer belongs to the app, because ${userText(user)} uses it`,
+      });
+  };
+  const existing = (kind: 'listener' | 'pool' | 'certificate'): string[] =>
+    namesIn(candidates.keys(), kind).filter((name) => rowsOf(after, `${kind}s`).get(name) !== undefined);
+
+  for (const name of existing('listener')) {
+    const hosts = [...uses.hostsOn(name)].map((host) => keyOf('host', host));
+    decide(keyOf('listener', name), after.listeners.get(name)?.routes.length ? [...hosts, 'passthrough/route'] : hosts);
+  }
+  const idle = [...new Set(left)]
+    .flatMap((name) => after.listeners.get(name) ?? [])
+    .filter((row) => isIdle(after, row, owned));
+  const belongsToApps = (name: string): boolean =>
+    candidates.has(keyOf('certificate', name)) || owned.has(keyOf('certificate', name));
+  for (const { name, tls } of idle) if (tls?.certificates.every(belongsToApps)) gone.add(keyOf('listener', name));
+  for (const name of existing('pool')) decide(keyOf('pool', name), uses.referrers(keyOf('pool', name)));
+
+  const origins = Map.groupBy(
+    targets.flatMap(({ origins: own }) => own),
+    ({ host }) => keyOf('host', host),
+  );
+  const presentedTo = (user: string): string[] | undefined =>
+    origins.get(user)?.flatMap(({ certificates }) => certificates);
+  const presenters = new Map(
+    [...origins.keys()].flatMap((user) => (presentedTo(user) ?? []).map((name) => [name, user] as const)),
+  );
+  const isIssued = (name: string): boolean => servedCertificate(after, name) !== undefined;
+  const leaving = existing('certificate').filter((name) => !presenters.has(name));
+  // An order can refer to a CA bundle, so the orders are decided first.
+  const isOrder = (name: string): number => Number(after.certificates.get(name)?.acme !== undefined);
+  for (const name of existing('certificate').toSorted((a, b) => isOrder(b) - isOrder(a))) {
+    const [key, users] = [keyOf('certificate', name), uses.ofCertificate(name)];
+    // A host that gets other certificates needs this one only until they are issued.
+    const others = users.filter((user) => !presentedTo(user)?.length);
+    const target = candidates.get(key) as Target;
+    const mayOwn = others.length === 0 || state.appClaims.has(key);
+    const isAwaiting = (): boolean => !uses.successorsOf(name, leaving).every(isIssued);
+    if (mayOwn && isIssued(name) && !presenters.has(name) && isAwaiting()) {
+      interim.getOrInsert(target, []).push(key);
+      warnings.push({
+        path: joinPath(target.prefix, 'hosts'),
+        message: `certificate ${name} stays until its successor is issued`,
+      });
+      continue;
+    }
+    const emptied = Array.from(after.listeners.entries(), ([, row]) => row).filter(({ tls }) =>
+      tls?.certificates.every((other) => other === name || gone.has(keyOf('certificate', other))),
+    );
+    const presenter = presenters.get(name);
+    decide(key, [
+      ...others,
+      ...(presenter ? [presenter] : []),
+      ...uses.ofDefault(name),
+      ...emptied.map((row) => keyOf('listener', row.name)),
+    ]);
+  }
+  // The CA validates orders through an HTTP listener, even one without routes, and a team could not open it again.
+  const hasOrders = () =>
+    Iterator.from(after.certificates.entries()).some(
+      ([name, { acme }]) => acme && !gone.has(keyOf('certificate', name)),
+    );
+  for (const { name, protocol } of idle)
+    if (protocol === 'http' && /^http(-\d+)?$/.test(name) && !isOfTeam && !hasOrders())
+      gone.add(keyOf('listener', name));
+  const { unlisted, certificates = [] } = Object.groupBy(namesIn(gone, 'certificate'), (name) =>
+    isUpload(state, candidates.get(keyOf('certificate', name))?.previous, name) ? 'unlisted' : 'certificates',
+  );
+  const removed = { listeners: namesIn(gone, 'listener'), pools: namesIn(gone, 'pool'), certificates };
+  return { removals: { removed, ...(unlisted && { unlisted }) }, interim, warnings };
+}
+
+/** A certificate that a file has only referred to stays stored, because a rollback needs it. */
+function isUpload(state: ReadonlyState, row: AppRow | undefined, name: string): boolean {
+  const refers = (app: App): boolean => app.certificate === name && !namesOf(app.certificates ?? []).includes(name);
+  const canUnlist = clusterLevel(state) >= LEVEL_OF.apiTokens && !state.certificates.get(name)?.acme;
+  return canUnlist && row?.versions.map(appOf).some(refers) === true;
+}
+
+/**
+ * Returns the upload that `app` no longer names, and that has to leave the listener so that visitors get its successor.
+ * A team's upload also leaves without one, because a team cannot edit a listener.
+ */
+export function droppedUpload(state: ReadonlyState, previous: AppRow | undefined, app: App | null): string[] {
+  const name = previous && appOf(currentVersion(previous)).certificate;
+  if (!name || app?.certificate === name || state.appClaims.has(keyOf('certificate', name))) return [];
+  const names = serverNames(state.certificates.get(name));
+  const isReplaced = app?.plainHttp !== true && names.some((host) => app?.hosts.includes(host));
+  return isUpload(state, previous, name) && (isReplaced || state.scopedItems.has(keyOf('certificate', name)))
+    ? [name]
+    : [];
+}
+
+/** Whether a shared listener has neither routes nor settings, so that nothing is lost if an app creates it again. */
+function isIdle(state: ReadonlyState, row: StoredListener, owned: ReadonlySet<string>): boolean {
+  const { name, port, protocol, tls, routes } = row;
+  // A provider may add routes to the listener at any time.
+  if (routes.length > 0 || state.providedRoutes.size > 0 || owned.has(keyOf('listener', name))) return false;
+  return isSame(row, storedListener({ name, port, protocol, tls: tls && { certificates: tls.certificates } }));
+}

@@ -1,0 +1,257 @@
+/** Decides what one app is to be after it is applied, deleted, or put into maintenance. */
+import { isDeepStrictEqual } from 'node:util';
+import { type ErrorDetail, isSame, type StoredListener } from '@flotilla/shared';
+import { type App, DEFAULT_PORTS, expandApp, namesOf, type Placement, publishedHttpsPort } from '@flotilla/shared/apps';
+import type { ReadonlyState } from '../../../state-machine/index.ts';
+import type { StoredRoute } from '../../configuration/state/index.ts';
+import { type Batch, refuseConflicts } from './batch.ts';
+import { currentListeners, refuseUnpublished, withHttpPort } from './default-ports.ts';
+import { mergeSites, undoneEdits } from '../resources/edits.ts';
+import { changedCertificate, type Keeping, withStates } from './keep-current.ts';
+import { isClosed, type MaintenanceFilter, splitMaintenance, withMaintenance } from '../resources/maintenance.ts';
+import { within } from '../input/file-paths.ts';
+import { placeApp, servesOthers } from './place.ts';
+import {
+  byOrigin,
+  EMPTY_SITE,
+  entryOf,
+  expandedSite,
+  type LiveRoutes,
+  type Origin,
+  originsOf,
+  originsOfApp,
+  readPool,
+  readSite,
+  type Site,
+  storedListener,
+  withoutStates,
+} from '../resources/site.ts';
+import { appliedVersion, currentVersion, keyOf, namesIn } from '../state/rows.ts';
+import type { AppRow, VersionContent } from '../state/tables.ts';
+import {
+  checkClaims,
+  inheritedPool,
+  replacedItems,
+  takenAddresses,
+  takenFromOthers,
+  takenOrigins,
+  withKnownIds,
+} from './takeover.ts';
+import type { Target, TargetOrigin, Wish } from './target.ts';
+import {
+  appOf,
+  type Expansion,
+  expansionOf,
+  readLiveApp,
+  siteOfVersion,
+  versionContent,
+} from '../resources/versions.ts';
+
+export function planApp(batch: Batch, wish: Wish): Target {
+  const { state, options } = batch;
+  const { app, prefix, restores } = wish;
+  const previous = batch.previousOf(wish);
+  const live = previous && readLiveApp(state, batch.routes, previous);
+  // To a file, a rollback is an edit like any other. To another rollback, it is not.
+  const base = previous && (restores === undefined ? appliedVersion : currentVersion)(previous);
+  const applied =
+    live && base ? (base === currentVersion(previous) ? live.current : siteOfVersion(previous, base)) : EMPTY_SITE;
+  const appliedApp = base && appOf(base);
+  const taken = takenOrigins(batch, app);
+  const current = currentListeners(batch, app, previous);
+  const placed = { ...wish, app: withHttpPort(batch, app, current) };
+  const placement = placeApp(batch, placed, previous);
+  refuseUnpublished(batch, wish, placement, current);
+  const expansion = expand(batch, placed, { placement, taken, applied });
+  const fileOrigins = originsOf(expansion);
+  const wanted = expandedSite(expansion, fileOrigins);
+
+  const sides = [withoutStates(applied), live?.site ?? EMPTY_SITE, withoutStates(wanted)] as const;
+  const edits = undoneEdits(...sides);
+  const hasNewFilters = !isDeepStrictEqual(appliedApp?.filters ?? [], app.filters ?? []);
+  const merged = edits.length === 0 ? null : mergeSites(...sides, hasNewFilters);
+  const site = options.edits === 'merge' && merged?.conflicts.length === 0 ? merged.value : sides[2];
+
+  const keeping: Keeping = { state, wish, exact: options.exact === true, wanted, applied, appliedApp, kept: [] };
+  const filter = live ? live.maintenance : splitMaintenance(readSite(state, byOrigin(taken), []), wanted).filter;
+  const keepsMaintenance = !keeping.exact && (restores !== undefined || !changesMaintenance(appliedApp, app));
+  if (filter !== null && keepsMaintenance) keeping.kept.push(`apps.${app.app}.maintenance`);
+  const served = withMaintenance(site, keepsMaintenance ? filter : null);
+  const known = new Map([...(live?.origins ?? []), ...fileOrigins]);
+  const origins = targetOrigins(served, known, { placement, wanted });
+
+  const replaced = replacedItems(batch, app, taken);
+  const listenerName = site.listener && (placement.ownListener ?? namesIn(previous?.owns ?? [], 'listener')[0]);
+  const inherited = [...(previous?.owns ?? []), ...replaced];
+  const presented = origins.flatMap(({ certificates }) => certificates).filter((name) => name !== app.certificate);
+  const owns = new Set([
+    ...[...app.hosts, ...origins.map(({ host }) => host)].map((host) => keyOf('host', host)),
+    ...Object.keys({ ...wanted.pools, ...site.pools }).map((name) => keyOf('pool', name)),
+    ...Object.keys({ ...wanted.certificates, ...site.certificates }).map((name) => keyOf('certificate', name)),
+    ...presented.map((name) => keyOf('certificate', name)).filter((key) => inherited.includes(key)),
+    ...(listenerName ? [keyOf('listener', listenerName)] : []),
+  ]);
+  const claims = checkClaims(batch, app, wanted, { keys: [...owns], replaced });
+  refuseConflicts(claims.conflicts.map(within(prefix)));
+  const pools = Object.values(site.pools).map((pool) => withStates(keeping, pool));
+  const version = newVersion(wish, expansion, previous);
+  const listener = listenerName ? ownListener(batch, { app, name: listenerName, site, origins, inherited }) : null;
+  return {
+    ...{ app, prefix, previous, origins, owns, edits, kept: keeping.kept, ...(version && { version }) },
+    pools: pools.filter((pool) => !isSame(pool, readPool(state, pool.name))),
+    certificates: Object.entries(site.certificates).flatMap(([name, entry]) =>
+      changedCertificate(keeping, name, entry),
+    ),
+    listener,
+    leftovers: inherited.filter((key) => !owns.has(key)),
+    conflicts: merged?.conflicts ?? [],
+    takesOver: [
+      ...new Set(taken.map(({ host }) => host)),
+      ...takenFromOthers(batch, app, origins),
+      ...takenAddresses(batch, listener),
+      ...claims.takesOver,
+    ],
+    deferredRedirects: placement.hosts.flatMap(({ host, isRedirectDeferred }) => (isRedirectDeferred ? host : [])),
+    warnings: [
+      ...wish.warnings,
+      ...(placement.warnings ?? []).map((message) => ({ path: 'acme', message })),
+      ...leftListeners(app, taken, origins),
+    ],
+  };
+}
+
+function expand(
+  batch: Batch,
+  wish: Wish,
+  { placement, taken, applied }: { placement: Placement; taken: readonly Origin[]; applied: Site },
+): Expansion {
+  const { app, restores } = wish;
+  const row = batch.previousOf(wish) ?? (restores === undefined ? undefined : batch.state.apps.get(app.app));
+  const before = row && expansionOf(currentVersion(row));
+  const preferred = before?.poolName ?? inheritedPool(batch, wish, taken) ?? app.app;
+  const poolName = namesOf(app.pools ?? []).includes(preferred) ? app.app : preferred;
+  // Each node of a Compose cluster is published on other ports, and the result must not depend on the node that is asked.
+  const httpsPortOf = ({ httpsPort = DEFAULT_PORTS.https }: App): number => httpsPort;
+  const isSamePort = row !== undefined && httpsPortOf(appOf(currentVersion(row))) === httpsPortOf(app);
+  const published = publishedHttpsPort(batch.options.node, app);
+  const redirectPort = published && isSamePort ? (before?.redirectPort ?? published) : published;
+  const choices = {
+    poolName,
+    isDerived: !placement.warnings?.length,
+    ...(redirectPort !== undefined && { redirectPort }),
+  };
+  const resources = expandApp(app, placement, choices);
+  return { ...resources, pools: resources.pools.map((pool) => withKnownIds(batch, pool, applied)), ...choices };
+}
+
+function changesMaintenance(before: App | undefined, after: App): boolean {
+  const filtersOf = ({ filters = [] }: App) => filters.filter(({ type }) => type === 'maintenance');
+  return before !== undefined && !isDeepStrictEqual(filtersOf(before), filtersOf(after));
+}
+
+function targetOrigins(
+  site: Site,
+  known: ReadonlyMap<string, Origin>,
+  file?: { placement: Placement; wanted: Site },
+): TargetOrigin[] {
+  // A merge keeps an edit that has removed one of the app's certificates from its listener.
+  const isPresented = (name: string): boolean =>
+    entryOf(site.certificates, name)?.isPresented ?? entryOf(file?.wanted.certificates ?? {}, name) === undefined;
+  return Object.entries(site.hosts).flatMap(([name, { routes }]) => {
+    const origin = known.get(name);
+    if (origin === undefined || routes.length === 0) return [];
+    const placed = file?.placement.hosts.find(
+      ({ host, https }) => host === origin.host && https?.name === origin.listener.name,
+    );
+    return { ...origin, routes, certificates: placed?.certificates.filter(isPresented) ?? [] };
+  });
+}
+
+interface OwnListener {
+  readonly app: App;
+  readonly name: string;
+  readonly site: Site;
+  readonly origins: readonly TargetOrigin[];
+  /** The keys that the app, or the site that it takes over, had before. */
+  readonly inherited: readonly string[];
+}
+
+/** Returns null if the listener stays as it is. Its previous certificates are removed later, if nothing needs them. */
+function ownListener(batch: Batch, { app, name, site, origins, inherited }: OwnListener): StoredListener | null {
+  const stored = batch.state.listeners.get(name);
+  const listed = stored?.tls?.certificates ?? [];
+  const isShared = stored !== undefined && servesOthers(batch, stored, [...app.hosts, ...namesIn(inherited, 'host')]);
+  const needed = origins.flatMap(({ listener, certificates }) => (listener.name === name ? certificates : []));
+  const certificates = new Set([
+    ...(isShared ? listed : []),
+    ...(app.listener?.tls?.certificates ?? []),
+    ...needed,
+    ...listed.filter((item) => needed.length === 0 || inherited.includes(keyOf('certificate', item))),
+  ]);
+  const tls = site.listener?.tls && { ...site.listener.tls, certificates: [...certificates] };
+  const listener = storedListener({ ...site.listener, name, tls, routes: [] });
+  return isSame(listener, stored && { ...stored, routes: [] }) ? null : listener;
+}
+
+function newVersion(
+  { app, restores }: Wish,
+  expansion: Expansion,
+  previous: AppRow | undefined,
+): VersionContent | undefined {
+  const content = versionContent(app, expansion);
+  const current = previous?.name === app.app ? currentVersion(previous) : undefined;
+  const resourcesOf = (version: VersionContent) => ({ ...expansionOf(version), isDerived: null });
+  const isEqual =
+    current !== undefined && [appOf, resourcesOf].every((read) => isDeepStrictEqual(read(current), read(content)));
+  // A file that agrees with a rollback becomes the version that later edits are compared with.
+  if (isEqual && (restores !== undefined || current.restores === undefined)) return undefined;
+  return { ...content, ...(restores !== undefined && { restores }) };
+}
+
+function leftListeners({ hosts }: App, taken: readonly Origin[], origins: readonly Origin[]): ErrorDetail[] {
+  return taken
+    .filter((old) => !origins.some(({ host, listener }) => host === old.host && listener.name === old.listener.name))
+    .map(({ host, listener: { name, port } }) => ({
+      path: `hosts[${hosts.indexOf(host)}]`,
+      message: `${host} will no longer be served by listener ${name} on port ${port}`,
+    }));
+}
+
+function unchanged(row: AppRow): Target {
+  const lists = { origins: [], pools: [], certificates: [], leftovers: [], kept: [], warnings: [] };
+  const outcome = { edits: [], conflicts: [], takesOver: [], deferredRedirects: [] };
+  return {
+    app: appOf(currentVersion(row)),
+    prefix: '',
+    previous: row,
+    listener: null,
+    owns: new Set(row.owns),
+    ...lists,
+    ...outcome,
+  };
+}
+
+export const planDeletion = (row: AppRow): Target => ({ ...unchanged(row), owns: null, leftovers: row.owns });
+
+/** Changes some routes of an app, and nothing else. */
+export function planRoutes(routes: LiveRoutes, row: AppRow, change: (route: StoredRoute) => StoredRoute): Target {
+  const changed = (origin: Origin) => ({ ...origin, routes: origin.routes.map(change), certificates: [] });
+  return { ...unchanged(row), origins: originsOfApp(routes, row).map(changed) };
+}
+
+/** Starts maintenance, or ends it if `filter` is null. */
+export function planMaintenance(
+  state: ReadonlyState,
+  routes: LiveRoutes,
+  row: AppRow,
+  filter: MaintenanceFilter | null,
+): Target {
+  const live = readLiveApp(state, routes, row);
+  const origins = targetOrigins(withMaintenance(live.site, filter), live.origins);
+  const staysClosed = filter === null && isClosed(origins.flatMap((origin) => origin.routes));
+  const warning = {
+    path: 'filters',
+    message: 'the app stays in maintenance, because its file or an edit has such a filter',
+  };
+  return { ...unchanged(row), origins, warnings: staysClosed ? [warning] : [] };
+}

@@ -1,0 +1,182 @@
+/** Computes a change of apps from the state: the content of its command, and what the response reports. */
+import { type AppOutcome, type ErrorDetail, isSame, rewordMessage } from '@flotilla/shared';
+import type { ReadonlyState } from '../../../state-machine/index.ts';
+import { changedNames, type Delta } from '../../configuration/state/index.ts';
+import { findPoolReturns, findShiftBack } from '../../deployments/index.ts';
+import { isDefaultPool } from '../../providers/state/index.ts';
+import { Batch, refuseConflicts } from './batch.ts';
+import { buildDelta } from './build-delta.ts';
+import { urlOf } from '../resources/client-ports.ts';
+import { joinPath, within } from '../input/file-paths.ts';
+import { findLeftovers, previewDelta } from './leftovers.ts';
+import type { MaintenanceFilter } from '../resources/maintenance.ts';
+import { mistakesOf } from '../input/mistakes.ts';
+import { invalidApps, parseApp } from '../input/parse.ts';
+import { planApp, planDeletion, planMaintenance, planRoutes } from './plan-app.ts';
+import { checkNames, reviewTargets } from './review.ts';
+import { type LiveRoutes, routesOfApps } from '../resources/site.ts';
+import type { AppRecord } from '../state/commands.ts';
+import { currentVersion, liveApp, namesIn } from '../state/rows.ts';
+import type { AppRow } from '../state/tables.ts';
+import { hostConflicts } from './takeover.ts';
+import type { Options, Target, Wish } from './target.ts';
+import { appOf, existingApp, versionToRestore } from '../resources/versions.ts';
+
+export interface Proposal {
+  readonly targets: readonly Target[];
+  readonly records: readonly AppRecord[];
+  readonly delta: Delta;
+  /** Replaces the whole configuration, in place of `delta`. */
+  readonly document?: object;
+  /** Translates paths in `document` to those of the request. */
+  readonly locate?: (detail: ErrorDetail) => ErrorDetail;
+  readonly summary: string;
+  readonly apps: readonly AppOutcome[];
+  readonly kept: readonly string[];
+  /** Their paths are those of the request. */
+  readonly warnings: readonly ErrorDetail[];
+  readonly restores?: number;
+  readonly returnsTo?: string;
+  /** The ID of the shift that a rollback undoes. */
+  readonly revertedShift?: number;
+  /** A rollback that only returns routes to a pool of a shift. */
+  readonly isSwitch?: boolean;
+}
+
+export function proposeApps(state: ReadonlyState, wishes: readonly Wish[], options: Options): Proposal {
+  const batch = new Batch(state, wishes, options);
+  const first = new Map<string, Wish>();
+  const repeated = wishes.filter((wish) =>
+    [wish.app.app, batch.previousOf(wish)?.name].some((name) => name && first.getOrInsert(name, wish) !== wish),
+  );
+  if (repeated.length > 0)
+    throw invalidApps(
+      repeated.map(({ prefix }) => ({ path: joinPath(prefix, 'app'), message: 'this app is given twice' })),
+    );
+  refuseConflicts(wishes.flatMap(({ app, prefix }) => hostConflicts(batch, app).map(within(prefix))));
+  const targets = wishes.map((wish) => planApp(batch, wish));
+  const ownerOf = checkNames(batch, wishes, targets);
+  const proposal = proposalOf(state, batch.routes, targets, options);
+  const review = { batch, ownerOf, ...previewDelta(state, proposal.delta) };
+  const found = [...reviewTargets(review, targets), ...mistakesOf(review, targets).map(rewordMessage)];
+  return { ...proposal, warnings: [...proposal.warnings, ...found] };
+}
+
+export function proposeRollback(
+  state: ReadonlyState,
+  name: string,
+  revision: number | undefined,
+  options: Options,
+): Proposal {
+  const row = liveApp(state, name);
+  const routes = routesOfApps(state, row ? [row] : []);
+  const shiftBack = row && revision === undefined ? proposeShiftBack(state, row, routes, options) : null;
+  const proposal = shiftBack ?? proposeVersion(state, name, revision, options);
+  const planned = proposal.targets.flatMap(({ origins }) => origins).flatMap((origin) => origin.routes);
+  const { warnings, isSwitch } = findPoolReturns(state, allRoutes(routes), planned);
+  const details = warnings.map((message) => ({ path: 'app', message }));
+  return { ...proposal, isSwitch, warnings: [...details, ...proposal.warnings] };
+}
+
+const allRoutes = (routes: LiveRoutes) => [...routes.values()].flat().flatMap((origin) => origin.routes);
+
+function proposeVersion(state: ReadonlyState, name: string, revision: number | undefined, options: Options): Proposal {
+  const version = versionToRestore(state, name, revision);
+  const parsed = parseApp(appOf(version));
+  if (!parsed.ok) throw invalidApps(parsed.errors);
+  const restores = version.restores !== undefined && version.restores === revision ? revision : version.revision;
+  const proposal = proposeApps(state, [{ ...parsed.value, prefix: '', warnings: [], restores }], options);
+  return { ...proposal, restores, summary: `app ${name} back to revision ${restores}` };
+}
+
+function proposeShiftBack(state: ReadonlyState, row: AppRow, routes: LiveRoutes, options: Options): Proposal | null {
+  const [{ name }, { revision }] = [row, currentVersion(row)];
+  const back = findShiftBack(state, { name, revision, routes: allRoutes(routes) });
+  if (back === null) return null;
+  const proposal = proposalOf(state, routes, [planRoutes(routes, row, back.revert)], options);
+  const summary = `app ${name} back to pool ${back.pool}`;
+  return { ...proposal, restores: revision, returnsTo: back.pool, revertedShift: back.id, summary };
+}
+
+export function proposeDeletion(state: ReadonlyState, name: string, options: Options): Proposal {
+  const row = existingApp(state, name);
+  return proposalOf(state, routesOfApps(state, [row]), [planDeletion(row)], options);
+}
+
+export function proposeMaintenance(
+  state: ReadonlyState,
+  name: string,
+  filter: MaintenanceFilter | null,
+  options: Options,
+): Proposal {
+  const row = existingApp(state, name);
+  const routes = routesOfApps(state, [row]);
+  const proposal = proposalOf(state, routes, [planMaintenance(state, routes, row, filter)], options);
+  return { ...proposal, summary: `maintenance of app ${name} ${filter === null ? 'ended' : 'started'}` };
+}
+
+function proposalOf(state: ReadonlyState, routes: LiveRoutes, targets: readonly Target[], options: Options): Proposal {
+  const written = buildDelta(state, routes, targets);
+  const { removals, interim, warnings } = findLeftovers(state, routes, targets, { ...options, ...written });
+  const records: AppRecord[] = [];
+  const apps = targets.map((target): AppOutcome => {
+    const { app, previous, version, edits, conflicts, takesOver, deferredRedirects } = target;
+    const owns = target.owns && [...target.owns, ...(interim.get(target) ?? [])].toSorted();
+    const isChanged = written.changed.has(target) || version !== undefined || !isSame(owns, previous?.owns);
+    if (previous !== undefined && previous.name !== app.app) records.push({ name: previous.name, owns: null });
+    if (isChanged) records.push({ name: app.app, owns, ...(version && { version }) });
+    const change = owns === null ? 'deleted' : previous === undefined ? 'created' : isChanged ? 'changed' : 'unchanged';
+    const hosts = app.hosts.map((host) => {
+      const origins = target.origins.filter((item) => item.host === host);
+      return { host, url: urlOf(options.node, origins), certificates: origins.flatMap((item) => item.certificates) };
+    });
+    const interimCertificates = namesIn(interim.get(target) ?? [], 'certificate');
+    const outcome = { name: app.app, change, hosts, edits, conflicts, takesOver, deferredRedirects } as const;
+    return { ...outcome, ...(interimCertificates.length > 0 && { interimCertificates }) };
+  });
+  const named = (wanted: AppOutcome['change']): string[] =>
+    apps.flatMap(({ name, change }) => (change === wanted ? name : []));
+  return {
+    ...{ targets, records, apps, delta: { ...written.delta, ...removals }, kept: targets.flatMap(({ kept }) => kept) },
+    summary: changedNames('app', { added: named('created'), changed: named('changed'), removed: named('deleted') }),
+    warnings: [
+      ...targets.flatMap((target) => ownWarnings(state, target).map(rewordMessage).map(within(target.prefix))),
+      ...warnings,
+    ],
+  };
+}
+
+/** The file alone cannot tell that containers join the app's pool through their labels. */
+function ownWarnings(state: ReadonlyState, { app, warnings }: Target): readonly ErrorDetail[] {
+  const isJoined = app.backends?.length === 0 && isDefaultPool(state, app.app);
+  return warnings.filter(({ path }) => !isJoined || path !== 'backends');
+}
+
+/** Throws if the change would undo edits or replace what no app owns, and the request has not decided that. */
+export function refuseUndecided(
+  { targets }: Proposal,
+  decided: { readonly edits?: string; readonly takeOver?: boolean },
+): void {
+  const refuse = (message: string, hint: string, find: (target: Target) => readonly string[]): void => {
+    const details = targets.flatMap((target) =>
+      find(target).map((text) => ({ path: joinPath(target.prefix, 'app'), message: text })),
+    );
+    refuseConflicts(details, message, hint);
+  };
+  if (decided.takeOver !== true)
+    refuse('the app would replace what belongs to no app', 'To take it over, add ?takeOver=true.', ({ takesOver }) =>
+      takesOver.map((item) => `takes over ${item}`),
+    );
+  if (decided.edits === undefined)
+    refuse(
+      'this would undo edits of the app',
+      'Keep them with ?edits=merge, or discard them with ?edits=overwrite.',
+      ({ edits }) => edits.map(({ path, kind }) => `${path} was ${kind}`),
+    );
+  if (decided.edits === 'merge')
+    refuse(
+      'the edits of the app conflict with its file',
+      'Put the edits into the file, or discard them with ?edits=overwrite.',
+      ({ conflicts }) => conflicts.map((path) => `${path} was changed by both`),
+    );
+}

@@ -1,0 +1,52 @@
+/** The types that the steps of a change of apps pass on: `plan-app.ts`, `leftovers.ts`, `review.ts` and `proposal.ts`. */
+import type { AppOutcome, ErrorDetail, SecretConfig, StoredListener } from '@flotilla/shared';
+import type { App, Certificate } from '@flotilla/shared/apps';
+import type { NodePorts } from '../resources/client-ports.ts';
+import type { ParsedApp } from '../input/parse.ts';
+import type { Origin, SitePool } from '../resources/site.ts';
+import type { AppRow, VersionContent } from '../state/tables.ts';
+
+/** An app that a request wants to apply. Its private keys are encrypted. */
+export interface Wish extends ParsedApp {
+  /** The path of the app in the request. */
+  readonly prefix: string;
+  readonly warnings: readonly ErrorDetail[];
+  /** For a rollback, the revision of the version. */
+  readonly restores?: number;
+}
+
+export interface Options {
+  readonly edits?: 'merge' | 'overwrite';
+  readonly exact?: boolean;
+  readonly node: NodePorts;
+  readonly isOfTeam?: boolean;
+  /** Returns the plain text of a secret, or null if it is not available. */
+  readonly readSecret?: (secret: SecretConfig) => string | null;
+}
+
+export interface TargetOrigin extends Origin {
+  /** The certificates that the listener must present for the host. */
+  readonly certificates: readonly string[];
+}
+
+/** What one app is to be after a change. */
+export interface Target extends Pick<AppOutcome, 'edits' | 'conflicts' | 'takesOver' | 'deferredRedirects'> {
+  readonly app: App;
+  readonly prefix: string;
+  /** For a renamed app, this is the row of its old name. */
+  readonly previous: AppRow | undefined;
+  readonly origins: readonly TargetOrigin[];
+  /** Only the items that change. */
+  readonly pools: readonly SitePool[];
+  readonly certificates: readonly Certificate[];
+  readonly listener: StoredListener | null;
+  /** Null if the app is deleted. */
+  readonly owns: ReadonlySet<string> | null;
+  /** The keys of items that are removed, unless something uses them. */
+  readonly leftovers: readonly string[];
+  /** Absent if the current version stays. */
+  readonly version?: VersionContent;
+  readonly kept: readonly string[];
+  /** Their paths are those of the app's file. */
+  readonly warnings: readonly ErrorDetail[];
+}

@@ -1,0 +1,79 @@
+/** Predicts which certificate a listener presents for a name, without reading all of them for each request. */
+import type { StoredCertificate, StoredListener } from '@flotilla/shared';
+import { wildcardOf } from '@flotilla/shared/apps';
+import { certificateFacts } from '@flotilla/shared/runtime';
+import { acmeDomains } from '@flotilla/shared/schema';
+import { DigestCache, type ReadonlyState } from '../../../state-machine/index.ts';
+import { servedCertificate } from '../../configuration/state/index.ts';
+
+const namesByRow = new WeakMap<object, readonly string[]>();
+const positionsByList = new WeakMap<object, ReadonlyMap<string, number>>();
+const indexes = new DigestCache<ReadonlyMap<string, readonly string[]>>();
+
+/** Returns the server names of a certificate. A CA bundle has none. */
+export function serverNames(row: StoredCertificate | undefined): readonly string[] {
+  if (row === undefined || (row.acme === undefined && row.keyPem === '')) return [];
+  return namesByRow.getOrInsertComputed(row, () =>
+    row.acme === undefined ? (certificateFacts(row.certPem)?.dnsNames ?? []) : acmeDomains(row.acme),
+  );
+}
+
+/** Returns the index of a certificate in the listener's `tls.certificates`, or -1 if it is not listed. */
+export function positionOn({ tls }: StoredListener, name: string): number {
+  if (tls === null) return -1;
+  const { certificates } = tls;
+  return (
+    positionsByList
+      .getOrInsertComputed(certificates, () => new Map(certificates.map((item, at) => [item, at])))
+      .get(name) ?? -1
+  );
+}
+
+export const isListedAnywhere = ({ listeners }: ReadonlyState, name: string): boolean =>
+  Iterator.from(listeners.entries()).some(([, row]) => row.protocol === 'https' && positionOn(row, name) !== -1);
+
+/** Returns the certificates that have each server name. */
+const indexOf = ({ certificates }: ReadonlyState) =>
+  indexes.get(certificates, [certificates.lo, certificates.hi], () => {
+    const index = new Map<string, string[]>();
+    for (const [name, row] of certificates.entries())
+      for (const serverName of serverNames(row)) index.getOrInsert(serverName, []).push(name);
+    return index;
+  });
+
+export class CertificateChoice {
+  readonly #state: ReadonlyState;
+  readonly #base: ReadonlyState;
+  readonly #changed = new Map<string, string[]>();
+
+  /** `state` may be a planned one, which differs from `base` only in the `changed` certificates. */
+  constructor(state: ReadonlyState, base = state, changed: readonly string[] = []) {
+    this.#state = state;
+    this.#base = base;
+    for (const name of changed)
+      for (const serverName of serverNames(state.certificates.get(name)))
+        this.#changed.getOrInsert(serverName, []).push(name);
+  }
+
+  /** Returns the certificates that have exactly this server name. */
+  named(serverName: string): string[] {
+    const all = new Set([...(indexOf(this.#base).get(serverName) ?? []), ...(this.#changed.get(serverName) ?? [])]);
+    return [...all].filter((name) => serverNames(this.#state.certificates.get(name)).includes(serverName));
+  }
+
+  /** Returns null if the host gets the listener's default. Unless `isNow` is set, all orders count as issued. */
+  chosen(listenerName: string, host: string, isNow = false, without: readonly string[] = []): string | null {
+    const listener = this.#state.listeners.get(listenerName);
+    if (!listener?.tls) return null;
+    const { certificateByName: byName } = listener.tls;
+    for (const serverName of [host, wildcardOf(host)]) {
+      const mapped = byName && Object.hasOwn(byName, serverName) ? [byName[serverName] ?? ''] : [];
+      const [first] = (byName === undefined ? this.named(serverName) : mapped)
+        .filter((name) => positionOn(listener, name) !== -1 && (!isNow || servedCertificate(this.#state, name)))
+        .filter((name) => !without.includes(name))
+        .toSorted((a, b) => positionOn(listener, a) - positionOn(listener, b));
+      if (first !== undefined) return first;
+    }
+    return null;
+  }
+}

@@ -1,0 +1,144 @@
+/** Reads and writes the stored versions of an app, and compares them with the live resources. */
+import { createHash } from 'node:crypto';
+import { FlotillaError, merge } from '@flotilla/shared';
+import { type App, namesOf, type Resources } from '@flotilla/shared/apps';
+import { AcmeSchema, KEPT_KEY } from '@flotilla/shared/schema';
+import { omitDefaults } from '@flotilla/shared/yaml';
+import type { ReadonlyState } from '../../../state-machine/index.ts';
+import { byCodeUnit } from '../../../state/table.ts';
+import { type MaintenanceFilter, splitMaintenance } from './maintenance.ts';
+import {
+  byOrigin,
+  expandedSite,
+  type LiveRoutes,
+  type Origin,
+  originsOfApp,
+  readRoutes,
+  readSite,
+  type Site,
+  withoutStates,
+} from './site.ts';
+import { appliedVersion, currentVersion, keyOf, liveApp, namesIn } from '../state/rows.ts';
+import type { AppRow, VersionContent, VersionRow } from '../state/tables.ts';
+
+/** An app's resources, and the choices that later versions repeat. Its certificates have no PEM texts. */
+export interface Expansion extends Resources {
+  readonly poolName: string;
+  readonly redirectPort?: number;
+  /** True if its orders have only the settings of the file and the cluster. Otherwise they keep what they have. */
+  readonly isDerived?: boolean;
+}
+
+export const appOf = ({ app }: VersionContent): App => JSON.parse(app) as App;
+export const expansionOf = ({ expansion }: VersionContent): Expansion => JSON.parse(expansion) as Expansion;
+
+const interimsByRow = new WeakMap<AppRow, readonly string[]>();
+
+/** Returns the keys of the certificates that an app has only until their successors are issued. */
+export const interimsOf = (row: AppRow): readonly string[] =>
+  interimsByRow.getOrInsertComputed(row, () => {
+    const { certificates, listeners } = expansionOf(currentVersion(row));
+    const used = [...namesOf(certificates), ...listeners.flatMap(({ tls }) => tls?.certificates ?? [])];
+    return namesIn(row.owns, 'certificate').flatMap((name) => (used.includes(name) ? [] : keyOf('certificate', name)));
+  });
+
+export function versionContent(app: App, expansion: Expansion): VersionContent {
+  const certificates = app.certificates?.map((item) => (item.keyPem ? { ...item, keyPem: KEPT_KEY } : item));
+  // An order that is read back from the cluster has its defaults, but must equal the one that created it.
+  const entries = expansion.certificates.map(({ name, acme }) => ({
+    name,
+    ...(acme && { acme: omitDefaults(AcmeSchema, acme) }),
+  }));
+  return {
+    app: JSON.stringify({ ...app, certificates }),
+    expansion: JSON.stringify({ ...expansion, certificates: entries }),
+  };
+}
+
+export function existingApp(state: ReadonlyState, name: string): AppRow {
+  const row = liveApp(state, name);
+  if (row === undefined)
+    throw new FlotillaError('NOT_FOUND', `there is no app ${name}`, { hint: 'GET /v1/apps lists the apps.' });
+  return row;
+}
+
+/** Returns the site of a version, less what guards have since undone of earlier versions. */
+export function siteOfVersion({ versions }: AppRow, version: VersionRow): Site {
+  const siteOf = (item: VersionRow): Site => expandedSite(expansionOf(item));
+  return versions.reduce((site, undone, at) => {
+    const before = versions.slice(at + 1).find(({ undoneRevision = Infinity }) => undoneRevision > undone.revision);
+    if (!before || undone.revision >= version.revision || (undone.undoneRevision ?? 0) < version.revision) return site;
+    return merge(siteOf(undone), siteOf(before), site).value;
+  }, siteOf(version));
+}
+
+export interface LiveApp {
+  readonly origins: ReadonlyMap<string, Origin>;
+  /** The site of the current version, with the states that its file gives. */
+  readonly current: Site;
+  /** Without states and maintenance. */
+  readonly site: Site;
+  readonly maintenance: MaintenanceFilter | null;
+}
+
+export function readLiveApp(state: ReadonlyState, routes: LiveRoutes, row: AppRow): LiveApp {
+  const version = currentVersion(row);
+  const expansions = [...new Set([version, appliedVersion(row)])].map(expansionOf);
+  const origins = byOrigin(originsOfApp(routes, row), namesOf(expansions[0]?.listeners ?? []));
+  // The app also owns the certificates that came with a takeover, but its file says nothing about them.
+  const listed = new Set(
+    expansions.flatMap(({ certificates }) => certificates.map(({ name }) => keyOf('certificate', name))),
+  );
+  const keys = row.owns.filter((key) => !key.startsWith('certificate/') || listed.has(key));
+  const current = siteOfVersion(row, version);
+  const { site, filter } = splitMaintenance(withoutStates(readSite(state, origins, keys)), current);
+  return { origins, current, site, maintenance: filter };
+}
+
+/** The order of the listeners is not part of an app. */
+const sorted = (hosts: Site['hosts']) => Object.entries(hosts).toSorted(([a], [b]) => byCodeUnit(a, b));
+
+/**
+ * Returns the precondition `ifVersion` for some apps, each with the hosts that it is to have. It covers what a write would
+ * replace, but not the states of backends, which a write keeps.
+ */
+export function versionOfApps(state: ReadonlyState, apps: readonly { readonly app: App }[]): string {
+  const hash = createHash('sha256');
+  const sites = apps.map(({ app: { app, hosts, renamedFrom } }) => {
+    const row = liveApp(state, app) ?? liveApp(state, renamedFrom ?? '');
+    return { app, row, all: [...new Set([...namesIn(row?.owns ?? [], 'host'), ...hosts])].toSorted() };
+  });
+  const routes = readRoutes(state, new Set(sites.flatMap(({ all }) => all)));
+  for (const { app, row, all } of sites) {
+    // The leader removes an interim certificate at any time, which must not fail a write.
+    const owns = row?.owns.filter((key) => !interimsOf(row).includes(key)) ?? [];
+    const site = withoutStates(readSite(state, byOrigin(all.flatMap((host) => routes.get(host) ?? [])), owns));
+    const pems = namesIn(owns, 'certificate').map((name) => state.certificates.get(name)?.certPem);
+    hash.update(
+      JSON.stringify([app, row && currentVersion(row).revision, { ...site, hosts: sorted(site.hosts) }, pems]),
+    );
+  }
+  return hash.digest('hex').slice(0, 32);
+}
+
+/** Selects the version that a rollback restores. `revision` may be any revision of the configuration. */
+export function versionToRestore(state: ReadonlyState, name: string, revision: number | undefined): VersionRow {
+  const row = state.apps.get(name) ?? existingApp(state, name);
+  const current = currentVersion(row);
+  const accepted = row.versions.filter(({ undoneRevision }) => undoneRevision === undefined);
+  // Before it was last created, the name may have belonged to another site.
+  const own = accepted.slice(0, accepted.findIndex(({ isFirst }) => isFirst) + 1 || undefined);
+  const previous = row.removedRevision === undefined ? own.find(({ app }) => app !== current.app) : current;
+  const wanted =
+    revision === undefined
+      ? previous
+      : (row.versions.find((item) => item.revision === revision) ??
+        accepted.find((item) => item.revision < revision && revision <= state.meta.revision) ??
+        accepted.find(({ restores }) => restores === revision));
+  if (wanted !== undefined) return wanted;
+  const stored = accepted.map((item) => item.revision).join(', ');
+  const which = revision === undefined ? 'no earlier version' : `no stored version of revision ${revision}`;
+  throw new FlotillaError('NOT_FOUND', `app ${name} has ${which}`, {
+    hint: `Name one of the stored revisions: ${stored}.`,
+  });
+}
