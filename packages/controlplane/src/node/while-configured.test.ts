@@ -1,3 +1,4 @@
+/** Tests when the background part of a feature starts and stops. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it, vi } from 'vitest';
 import type { Changes } from '../state-machine/index.ts';
