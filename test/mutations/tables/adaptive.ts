@@ -4,7 +4,7 @@ import { type Mutation, mutation, type Tests } from '../mutation.ts';
 const DATAPLANE = 'packages/dataplane/src';
 
 const socketTests = (name: string, title: string): Tests => ({ file: `${DATAPLANE}/request/${name}.test.ts`, title });
-const hedge = (title: string): Tests => socketTests('hedge', title);
+const hedge = (title: string): Tests => socketTests('retries/hedge', title);
 const avoidance = (title: string): Tests => socketTests('avoidance', title);
 const queue = (title: string): Tests => socketTests('adaptive-queue', title);
 
@@ -15,13 +15,23 @@ const rule = (name: string, file: string, change: readonly [string, string], tes
 const without = (text: string): [string, string] => [text, ''];
 
 const SECOND_ATTEMPTS = [
-  rule('hedges by default', 'request/retry', without('pool?.spec.retry.hedge === true && '), hedge('without hedge')),
-  rule('hedges a POST', 'request/retry', without(' && SAFE.has(head.method)'), hedge('a POST without a body')),
-  rule('hedges a body', 'request/retry', ['isPlain = !head.hasBody && ', 'isPlain = '], hedge('a GET with a body')),
-  rule('hedges NTLM', 'request/retry', without(' && !head.hasConnectionAuth && own === null'), hedge('NTLM')),
+  rule(
+    'hedges by default',
+    'request/retries/retry',
+    without('pool?.spec.retry.hedge === true && '),
+    hedge('without hedge'),
+  ),
+  rule('hedges a POST', 'request/retries/retry', without(' && SAFE.has(head.method)'), hedge('a POST without a body')),
+  rule(
+    'hedges a body',
+    'request/retries/retry',
+    ['isPlain = !head.hasBody && ', 'isPlain = '],
+    hedge('a GET with a body'),
+  ),
+  rule('hedges NTLM', 'request/retries/retry', without(' && !head.hasConnectionAuth && own === null'), hedge('NTLM')),
   rule(
     'lets a second 4xx win',
-    'request/hedge',
+    'request/retries/hedge',
     ['const hasLost = status >= 400', 'const hasLost = status >= 500'],
     hedge('used up a token'),
   ),
