@@ -39,23 +39,34 @@ export interface CacheHost {
   requestFlush(): void;
 }
 
+/** Where a request is in the cache. The cache's README has the transitions. */
+type Phase =
+  /** The request has not been looked up yet, or no cache filter applies to it. */
+  | { readonly name: 'off' }
+  /** It goes to the backend, and its response is not stored. */
+  | { readonly name: 'passing'; readonly event: CacheEvent }
+  /** Another request is fetching the same response. */
+  | { readonly name: 'waiting'; readonly sinceMs: number }
+  | { readonly name: 'fetching'; readonly fill: CacheFill }
+  /** The backend has sent a 304. The client gets its response once that connection is free again. */
+  | { readonly name: 'confirmed'; readonly fill: CacheFill; readonly head: ResponseHead }
+  /** The client gets a stored response, after its own fetch if it has a `fill`. */
+  | { readonly name: 'served'; readonly fill: CacheFill | null; readonly event: CacheEvent };
+
+const OFF: Phase = { name: 'off' };
+
 export class CachedRequest implements CacheHooks {
   readonly #exchange: Exchange;
   readonly #host: CacheHost;
   readonly #pool: Pool;
+  #phase = OFF;
   #config: CacheConfig | null = null;
-  #event: CacheEvent | null = null;
   #lookup: Lookup | null = null;
   /** The entry that was found, although it could not be served at once. */
   #stale: Entry | null = null;
-  #fill: CacheFill | null = null;
   #canFill = false;
   #hash = 0;
-  #waitingSinceMs = Infinity;
-  /** The backend's 304, which is answered once its connection is free again. */
-  #confirmation: ResponseHead | null = null;
   #reservedBytes = 0;
-  #isServed = false;
 
   constructor(exchange: Exchange, host: CacheHost, pool: Pool) {
     this.#exchange = exchange;
@@ -63,12 +74,16 @@ export class CachedRequest implements CacheHooks {
     this.#pool = pool;
   }
 
+  get #fill(): CacheFill | null {
+    return 'fill' in this.#phase ? this.#phase.fill : null;
+  }
+
   get event(): CacheEvent | null {
-    return this.#event ?? this.#fill?.event ?? null;
+    return 'event' in this.#phase ? this.#phase.event : (this.#fill?.event ?? null);
   }
 
   get hidesFailure(): boolean {
-    return this.#event === 'stale-if-error' && this.#fill !== null;
+    return this.event === 'stale-if-error' && this.#fill !== null;
   }
 
   get isStoring(): boolean {
@@ -88,7 +103,7 @@ export class CachedRequest implements CacheHooks {
   }
 
   #pass(event: CacheEvent): void {
-    this.#event = event;
+    this.#phase = { name: 'passing', event };
     this.#host.forward(this.#pool);
   }
 
@@ -129,15 +144,17 @@ export class CachedRequest implements CacheHooks {
     const isOvertaken =
       mayLead && !fill.isLeader && cache.marks.get(this.#hash, cacheNowMs(exchange)) === MARK.fetching;
     if (isOvertaken) return this.#wait(lookup, false);
-    this.#fill = fill;
+    this.#phase = { name: 'fetching', fill };
     this.#host.forward(this.#pool);
   }
 
   #wait(lookup: Lookup, isKnown: boolean): void {
     const { exchange, cache } = lookup;
     const nowMs = (): number => cacheNowMs(exchange);
-    const hasWaited = this.#waitingSinceMs !== Infinity;
-    this.#waitingSinceMs = Math.min(this.#waitingSinceMs, nowMs());
+    const phase = this.#phase;
+    const hasWaited = phase.name === 'waiting';
+    const sinceMs = hasWaited ? phase.sinceMs : nowMs();
+    this.#phase = { name: 'waiting', sinceMs };
     const waitMs =
       this.#fallback() !== null
         ? WAIT_MS.stale
@@ -146,7 +163,7 @@ export class CachedRequest implements CacheHooks {
           : WAIT_MS.unknown;
     cache.wait(this.#hash, nowMs, (isReleased) => {
       if (exchange.state !== STATE.acting) return true;
-      if (nowMs() - this.#waitingSinceMs >= waitMs) {
+      if (nowMs() - sinceMs >= waitMs) {
         if (!this.serveInsteadOfError()) this.#fetch(lookup, false);
       } else if (isReleased) this.#look(lookup);
       else return false;
@@ -165,10 +182,10 @@ export class CachedRequest implements CacheHooks {
     const [exchange, fill, lookup] = [this.#exchange, this.#fill, this.#lookup];
     if (!SAFE_METHODS.has(exchange.method) && head.status < 400) invalidate(exchange, head);
     if (fill === null || lookup === null) return false;
-    if (head.status === 304 && fill.validated !== null) {
-      this.#confirmation = head;
-      return true;
-    }
+    const isConfirmed = head.status === 304 && fill.validated !== null;
+    // A retry may follow a 304 whose stream was reset.
+    this.#phase = isConfirmed ? { name: 'confirmed', fill, head } : { name: 'fetching', fill };
+    if (isConfirmed) return true;
     if (isFailureStatus(head.status) && this.serveInsteadOfError()) return true;
     const source = exchange.selector.detouredFrom === null ? sourceOf(this.#pool, exchange.backend) : 'other';
     fill.head(head, framing, source);
@@ -176,7 +193,7 @@ export class CachedRequest implements CacheHooks {
   }
 
   responseEdited(head: ResponseHead, fields: Field[]): void {
-    if (this.#isServed) return;
+    if (this.#phase.name === 'served') return;
     // A plug-in can make a page private too, and the fill cannot foresee that.
     const refusal = this.isStoring ? editedRefusal(head, new ResponseHead(head.status, '', fields)) : null;
     if (refusal !== null) this.#fill?.refuse(refusal);
@@ -193,17 +210,18 @@ export class CachedRequest implements CacheHooks {
 
   responseEnd(trailers: readonly Field[] | null): boolean {
     this.#fill?.end(trailers?.length !== 0);
-    return this.#confirmation !== null;
+    return this.#phase.name === 'confirmed';
   }
 
   serveConfirmed(): void {
-    const [head, fill] = [this.#confirmation as ResponseHead, this.#fill as CacheFill];
+    if (this.#phase.name !== 'confirmed') return;
+    const { head, fill } = this.#phase;
     const own = head.fields.filter((field) => field.isNamed('set-cookie') || field.id === FIELD.requestId);
     this.#serve(fill.confirm(head, fill.validated as Entry), 'revalidated', own);
   }
 
   serveInsteadOfError(): boolean {
-    if (this.#isServed) return false;
+    if (this.#phase.name === 'served') return false;
     this.#fill?.refuse('failed', MARK.failing);
     const entry = this.#fallback();
     if (entry !== null) this.#serve(entry, 'stale-if-error');
@@ -234,8 +252,7 @@ export class CachedRequest implements CacheHooks {
     else if (length >= RESERVED_MIN_BYTES && event === 'hit') return this.#pass('no-memory');
     const nowMs = cacheNowMs(exchange);
     const hasConditions = this.#lookup?.key.hasConditions === true;
-    this.#event = event;
-    this.#isServed = true;
+    this.#phase = { name: 'served', fill: this.#fill, event };
     if (exchange.pool === null) keepInPool(exchange, this.#pool);
     if (event === 'hit' && !hasConditions) return this.#host.replay(hitHead(entry, nowMs), entry.body);
     const conditions = hasConditions ? readConditions((name) => exchange.header(name), exchange.method) : null;
