@@ -61,6 +61,15 @@ export class KeyMarks {
     if (isOther && (mark === MARK.none || markOf(Atomics.load(this.#values, slot), nowMs) === MARK.fetching)) return;
     Atomics.store(this.#tags, slot, hash);
     Atomics.store(this.#values, slot, valueOf(mark, nowMs + forMs));
+    Atomics.notify(this.#values, slot);
+  }
+
+  /** Resolves when any thread sets the mark of a key that is being fetched, or after `timeoutMs`. */
+  async changed(hash: number, nowMs: number, timeoutMs: number): Promise<void> {
+    const slot = hash & (SLOTS_COUNT - 1);
+    // The value is read first, so that a change after the check ends the wait at once.
+    const value = Atomics.load(this.#values, slot);
+    if (this.get(hash, nowMs) === MARK.fetching) await Atomics.waitAsync(this.#values, slot, value, timeoutMs).value;
   }
 
   /** Returns a number that changes with each successful POST, PUT or DELETE of a URL. */

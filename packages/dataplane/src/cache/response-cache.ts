@@ -12,8 +12,8 @@ const BODY_MAX_BYTES = 8 * 2 ** 20;
 const HEAD_MAX_BYTES = 65_536;
 const COPIES_MAX_BYTES = 16 * 2 ** 20;
 const COPY_OVERHEAD_BYTES = 2_048;
-/** Another thread cannot wake this one, so waiting requests look at the mark of their key this often. */
-const POLL_MS = 4;
+/** The end of a fetch wakes the requests that wait for it. Only their deadlines are checked this often. */
+const DEADLINE_CHECK_MS = 250;
 
 /** Never 0, which is the tag of an unused slot. */
 export const hashOf = (text: string): number => crc32(text) | 0 || 1;
@@ -32,7 +32,7 @@ export class ResponseCache {
   readonly #copies = new Map<string, Entry>();
   #copiesBytes = 0;
   #copiesMaxBytes = COPIES_MAX_BYTES;
-  #waiters = new Map<number, Waiter[]>();
+  readonly #waiters = new Map<number, Waiter[]>();
 
   constructor(shared: SharedArrayBuffer, memory: MemoryBudget) {
     this.marks = new KeyMarks(shared);
@@ -74,19 +74,18 @@ export class ResponseCache {
     for (const key of this.#copies.keys()) this.#forget(key);
   }
 
-  /** Calls `waiter` regularly until it returns true. */
+  /** Calls `waiter` when the fetch of its key ends, and regularly before that, until it returns true. */
   wait(hash: number, nowMs: () => number, waiter: Waiter): void {
-    if (this.#waiters.size === 0) setTimeout(() => this.#poll(nowMs), POLL_MS);
+    if (!this.#waiters.has(hash))
+      void this.marks.changed(hash, nowMs(), DEADLINE_CHECK_MS).then(() => this.#wake(hash, nowMs));
     this.#waiters.getOrInsert(hash, []).push(waiter);
   }
 
-  #poll(nowMs: () => number): void {
-    const waiting = this.#waiters;
-    this.#waiters = new Map();
-    for (const [hash, waiters] of waiting) {
-      const isReleased = this.marks.get(hash, nowMs()) !== MARK.fetching;
-      for (const waiter of waiters) if (!waiter(isReleased)) this.wait(hash, nowMs, waiter);
-    }
+  #wake(hash: number, nowMs: () => number): void {
+    const waiters = this.#waiters.get(hash) ?? [];
+    this.#waiters.delete(hash);
+    const isReleased = this.marks.get(hash, nowMs()) !== MARK.fetching;
+    for (const waiter of waiters) if (!waiter(isReleased)) this.wait(hash, nowMs, waiter);
   }
 
   #load(key: string): Entry | null {
