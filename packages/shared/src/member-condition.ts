@@ -84,11 +84,6 @@ export function hasProblem({ reasons }: Reasons): boolean {
   return reasons.some((reason) => ![DRAINING_REASON, STOPPING_REASON, WITNESS_REASON].includes(reason));
 }
 
-/** Returns the reason with its advice if the node knows that it is no longer a member, and otherwise null. */
-export function removalReason({ reasons }: Reasons): string | null {
-  return reasons.find((reason) => reason.startsWith(REMOVED_REASON)) ?? null;
-}
-
 /** Whether a node has drained itself in order to leave. Unlike the condition leaving, this outlasts its process. */
 export function isDeparture(drain: EncodedDrain | null | undefined): boolean {
   if (drain?.reason !== LEAVING_REASON || (drain.fence ?? null) !== null) return false;

@@ -6,9 +6,6 @@
  */
 import { conditionOf, type EncodedMember, isStaying, type MemberCondition } from './member-condition.ts';
 
-// The dashboard bundles only this entry.
-export { removalReason } from './member-condition.ts';
-
 export interface MemberFacts {
   readonly id: string;
   readonly voter: boolean;
