@@ -1,11 +1,11 @@
 /** Chooses the certificates of an IngressClass. Each is bound to the hosts of its Ingress, whatever names it contains. */
 import { resourceName } from '@flotilla/controlplane/provider';
 import type { ListenerInput } from '@flotilla/shared';
+import { type KeyPair, selfSign } from '@flotilla/shared/runtime';
 import { type TlsSecret, tlsSecret } from '../gateway/tls-secret.ts';
 import { Refusal } from './annotations.ts';
 import { type Alias, ANY_HOST, wildcardOf } from './hosts.ts';
 import type { Output } from './output.ts';
-import { selfSignedCertificate } from './self-signed.ts';
 import { settingsOf } from './settings.ts';
 import type { Ingress, IngressClass } from './types.ts';
 
@@ -19,6 +19,9 @@ export interface Certificates {
 }
 
 type Usable = Extract<TlsSecret, { readonly ok: true }>;
+
+/** For classes that need TLS but have no certificate. It stays the same for the life of the thread. */
+let selfSignedPair: KeyPair | undefined;
 
 export const covers = (names: readonly string[], host: string): boolean =>
   names.includes(host) || names.includes(wildcardOf(host));
@@ -69,7 +72,8 @@ function selfSigned({ metadata }: IngressClass, users: ReadonlySet<Ingress>, out
   for (const ingress of users) output.warn(ingress, 'SelfSignedCertificate', message);
   const name = resourceName('ingress-self-signed', metadata.name);
   const object = `IngressClass ${metadata.name}`;
-  return output.add({ kind: 'certificate', name, object, value: selfSignedCertificate() });
+  selfSignedPair ??= selfSign('Flotilla default certificate', '200101000000Z');
+  return output.add({ kind: 'certificate', name, object, value: selfSignedPair });
 }
 
 /** Returns a certificate, null if the host needs the default one, or undefined if it has no TLS. */

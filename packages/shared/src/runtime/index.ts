@@ -19,6 +19,7 @@ export * from './plugin-files.ts';
 export * from './ports.ts';
 export * from './regex.ts';
 export * from './route-findings.ts';
+export * from './self-signed.ts';
 export * from './send-datagram.ts';
 export * from './shortage.ts';
 export * from './socket-address.ts';

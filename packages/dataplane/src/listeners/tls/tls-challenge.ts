@@ -25,17 +25,10 @@ export function answerTlsChallenge(wire: Wire, challenge: AcmeChallenge, ciphers
     clientCa: '',
     requiresClientCertificate: false,
   } as const;
-  const acceptor = new TlsAcceptor(settings, [keyPairOf(challenge)]);
+  const acceptor = new TlsAcceptor(settings, [keyPairs.getOrInsertComputed(challenge, challengeCertificate)]);
   try {
     acceptor.accept(wire, TicketKey.random(), ({ socket }) => socket.destroySoon());
   } finally {
     acceptor.close();
   }
-}
-
-function keyPairOf(challenge: AcmeChallenge): KeyPair {
-  return keyPairs.getOrInsertComputed(challenge, () => {
-    const { cert: certPem, key: keyPem } = challengeCertificate(challenge);
-    return { certPem, keyPem };
-  });
 }
