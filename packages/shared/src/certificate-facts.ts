@@ -81,7 +81,7 @@ export function excludesClientAuth(pem: string): boolean {
 }
 
 function fieldsOf(pem: string): Element[] {
-  const [certificate] = elements(Buffer.from(FIRST_CERTIFICATE.exec(pem)?.[1] ?? '', 'base64'));
+  const [certificate] = derElements(Buffer.from(FIRST_CERTIFICATE.exec(pem)?.[1] ?? '', 'base64'));
   return children(children(certificate)[0]).filter(({ tag }) => tag !== TAG.version);
 }
 
@@ -106,10 +106,11 @@ function timeMs({ tag, content }: Element): number {
 }
 
 function children(parent: Element | undefined): Element[] {
-  return parent === undefined ? [] : elements(parent.content);
+  return parent === undefined ? [] : derElements(parent.content);
 }
 
-function elements(bytes: Buffer): Element[] {
+/** Splits DER into its top-level elements. */
+export function derElements(bytes: Buffer): Element[] {
   const found: Element[] = [];
   for (let at = 0; at < bytes.length; ) {
     const first = bytes.readUInt8(at + 1);

@@ -5,6 +5,7 @@
  */
 import { createDecipheriv, createHmac, hkdfSync, randomBytes, timingSafeEqual, X509Certificate } from 'node:crypto';
 import { TICKET_KEYS_BYTES } from '@flotilla/native';
+import { derElements } from '@flotilla/shared/runtime';
 
 const [NAME_BYTES, IV_BYTES, MAC_BYTES] = [16, 16, 32];
 /** A name, and 16 bytes each for HMAC and AES. */
@@ -38,7 +39,8 @@ export class TicketKey {
   /** Returns when the session's client certificate expires. Infinity if it has none, or the ticket is not authentic. */
   certificateExpiryMs(ticket: Buffer): number {
     const session = this.#decrypt(ticket);
-    const peer = new Map(session && derElements(derElements(session)[0]?.[1])).get(PEER_TAG);
+    const fields = session === null ? [] : derElements(session).flatMap(({ content }) => derElements(content));
+    const peer = fields.find(({ tag }) => tag === PEER_TAG)?.content;
     return peer === undefined ? Infinity : new X509Certificate(peer).validToDate.getTime();
   }
 
@@ -57,18 +59,4 @@ export class TicketKey {
     const cipher = createDecipheriv(`aes-${8 * keyBytes}-cbc`, keys.subarray(-keyBytes), iv);
     return Buffer.concat([cipher.update(ticket.subarray(NAME_BYTES + IV_BYTES, -MAC_BYTES)), cipher.final()]);
   }
-}
-
-/** Splits DER into its top-level elements. The bytes must be trusted. */
-function derElements(der: Buffer = Buffer.alloc(0)): [tag: number, content: Buffer][] {
-  const elements: [number, Buffer][] = [];
-  for (let at = 0; at < der.length; ) {
-    const first = der.readUInt8(at + 1);
-    const lengthBytes = first < 0x80 ? 0 : first - 0x80;
-    const start = at + 2 + lengthBytes;
-    const end = start + (lengthBytes === 0 ? first : der.readUIntBE(at + 2, lengthBytes));
-    elements.push([der.readUInt8(at), der.subarray(start, end)]);
-    at = end;
-  }
-  return elements;
 }
