@@ -1,4 +1,5 @@
-/** Converts IP addresses to the bytes that packets, DNS records and system calls use. */
+/** Converts IP addresses to the bytes that packets, DNS records and system calls use, and back. */
+import { canonicalIp } from './address.ts';
 
 const DOT = 0x2e;
 const ZERO = 0x30;
@@ -24,6 +25,15 @@ export function addressBytes(ip: string): Buffer {
   bytes.copyWithin(tailStart, gap, at);
   for (let index = gap; index < tailStart; index++) bytes[index] = 0;
   return bytes;
+}
+
+/** Returns the canonical text of a 4-byte or 16-byte address. */
+export function ipFromBytes(bytes: Uint8Array): string {
+  if (bytes.length === 4) return bytes.join('.');
+  const text = Buffer.from(bytes)
+    .toString('hex')
+    .replace(/.{4}(?!$)/g, '$&:');
+  return canonicalIp(text) ?? text;
 }
 
 /** Parses without allocating, because access lists have thousands of addresses and are parsed on a proxy thread. */

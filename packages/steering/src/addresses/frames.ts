@@ -1,7 +1,7 @@
 /** Builds and parses the Ethernet frames that announce, probe and monitor virtual addresses. */
-import { addressBytes } from '@flotilla/shared';
+import { addressBytes, ipFromBytes } from '@flotilla/shared';
 import { internetChecksum } from '../system/checksum.ts';
-import { ipFromBytes, macBytes, macFromBytes } from '../system/ip.ts';
+import { macBytes, macFromBytes } from '../system/ip.ts';
 
 export const ETHER_TYPE_ARP = 0x0806;
 export const ETHER_TYPE_IPV6 = 0x86dd;

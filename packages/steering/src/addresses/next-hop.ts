@@ -3,7 +3,8 @@
  * address in the packet's family. Such a peer gets a placeholder next hop with a permanent neighbor entry. The
  * placeholder never appears in a packet.
  */
-import { hostCidr, ipFromBytes, macBytes } from '../system/ip.ts';
+import { ipFromBytes } from '@flotilla/shared';
+import { hostCidr, macBytes } from '../system/ip.ts';
 import type { Neighbor, Routing } from '../system/machine.ts';
 
 /** Derives a placeholder next hop from a MAC address: in 240.0.0.0/4 (reserved) for IPv4, link-local for IPv6. */

@@ -5,10 +5,10 @@
  */
 import { networkInterfaces } from 'node:os';
 import { isSystemError, NativeSocket, socketAddress } from '@flotilla/native';
-import { errorText } from '@flotilla/shared';
+import { errorText, ipFromBytes } from '@flotilla/shared';
 import { ipSocketAddress } from '@flotilla/shared/runtime';
 import { acceptOnly } from '../bfd/socket-options.ts';
-import { ipFromBytes, isLinkLocal, macBytes } from '../system/ip.ts';
+import { isLinkLocal, macBytes } from '../system/ip.ts';
 import { ADVERTISE_EVERY_MS, DISCOVERY_POLL_MS, DISCOVERY_READ_MAX_COUNT, SOLICIT_EVERY_MS } from './limits.ts';
 
 const IPPROTO_IPV6 = 41;

@@ -4,10 +4,9 @@
  * TCP checks the ports and the sequence number. nftables cannot do this: it cannot rewrite the quoted packet.
  */
 import { isSystemError, NativeSocket } from '@flotilla/native';
-import { addressBytes, type KernelService } from '@flotilla/shared';
+import { addressBytes, ipFromBytes, type KernelService } from '@flotilla/shared';
 import { ipSocketAddress } from '@flotilla/shared/runtime';
 import { internetChecksum } from '../system/checksum.ts';
-import { ipFromBytes } from '../system/ip.ts';
 import { RELAYED_MAX_PER_SECOND } from './limits.ts';
 
 const ICMP_HEADER_BYTES = 8;

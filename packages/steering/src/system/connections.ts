@@ -1,6 +1,6 @@
 /** Finds the local addresses that still have TCP connections: see sock_diag(7). */
-import { addressBytes } from '@flotilla/shared';
-import { hostCidr, ipFromBytes, isV6 } from './ip.ts';
+import { addressBytes, ipFromBytes } from '@flotilla/shared';
+import { hostCidr, isV6 } from './ip.ts';
 import { attribute, NLM_F, query, u32 } from './netlink.ts';
 
 const SOCK_DIAG_BY_FAMILY = 20;

@@ -1,5 +1,5 @@
 /** Parses and compares IP addresses and networks. */
-import { addressBytes, canonicalIp } from '@flotilla/shared';
+import { addressBytes, canonicalIp, ipFromBytes } from '@flotilla/shared';
 
 export interface Cidr {
   /** The IP address in canonical form. */
@@ -20,12 +20,6 @@ export function hostCidr(ip: string): Cidr {
 export function parseCidr(text: string): Cidr {
   const [ip = '', prefix] = text.split('/');
   return { ip: canonicalIp(ip) ?? ip, prefix: Number(prefix) };
-}
-
-export function ipFromBytes(bytes: Buffer): string {
-  if (bytes.length === 4) return bytes.join('.');
-  const text = bytes.toString('hex').replace(/.{4}(?!$)/g, '$&:');
-  return canonicalIp(text) ?? text;
 }
 
 function maskedBytes({ ip, prefix }: Cidr): Buffer {

@@ -7,8 +7,8 @@
  * affect the network's route.
  */
 import { crc32 } from 'node:zlib';
-import { addressBytes } from '@flotilla/shared';
-import { type Cidr, hostCidr, ipFromBytes, isV6, macBytes, macFromBytes } from './ip.ts';
+import { addressBytes, ipFromBytes } from '@flotilla/shared';
+import { type Cidr, hostCidr, isV6, macBytes, macFromBytes } from './ip.ts';
 import {
   type Address,
   type Blackhole,

@@ -1,6 +1,6 @@
 /** Describes the keys that exceed a limit. Header values are often secrets, so they never leave the thread whole. */
 import { hash } from 'node:crypto';
-import { canonicalIp, type FilterConfigOf, type LimitedKey } from '@flotilla/shared';
+import { type FilterConfigOf, ipFromBytes, type LimitedKey } from '@flotilla/shared';
 import { unmappedBytes } from '../../routing/cidr.ts';
 
 /** A prefix of a shorter value would make the rest too easy to find from the hash. */
@@ -26,11 +26,6 @@ export function describeClient(ip: string, config: FilterConfigOf<'rate-limit'>)
   const isIpv4 = bytes.length === 4;
   const bits = isIpv4 ? config.ipv4PrefixBits : config.ipv6PrefixBits;
   const masked = bytes.map((byte, at) => byte & (0xff00 >> Math.max(0, Math.min(8, bits - 8 * at))));
-  const address = isIpv4 ? masked.join('.') : ipv6Text(masked);
+  const address = ipFromBytes(masked);
   return { type: 'client', value: bits === 8 * bytes.length ? address : `${address}/${bits}`, sha256: null };
-}
-
-function ipv6Text(bytes: Uint8Array): string {
-  const groups = bytes.toHex().replace(/.{4}(?!$)/g, '$&:');
-  return canonicalIp(groups) ?? groups;
 }

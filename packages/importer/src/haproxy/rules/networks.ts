@@ -1,5 +1,5 @@
 /** Set operations on client networks, which turn ordered accept and reject rules into plain lists. */
-import { canonicalIp, isCidr, isIpv4 } from '@flotilla/shared/schema';
+import { ipFromNumber, ipNumber, isCidr, isIpv4 } from '@flotilla/shared/schema';
 import type { Formula } from './formula.ts';
 
 /** Sorted, disjoint and half-open. IPv4 addresses follow the IPv6 addresses. */
@@ -9,17 +9,12 @@ const IPV4_START = 1n << 128n;
 const SIX_TO_FOUR_START = 0x2002n << 112n;
 const END = IPV4_START + (1n << 32n);
 
-function numberOf(ip: string): bigint {
-  if (isIpv4(ip)) return IPV4_START + ip.split('.').reduce((sum, part) => (sum << 8n) + BigInt(part), 0n);
-  const [head = [], tail = []] = (canonicalIp(ip) ?? '').split('::').map((half) => half.split(':').filter(Boolean));
-  const groups = [...head, ...Array<string>(8 - head.length - tail.length).fill('0'), ...tail];
-  return groups.reduce((sum, group) => (sum << 16n) + BigInt(`0x${group}`), 0n);
-}
+const numberOf = (ip: string): bigint => (isIpv4(ip) ? IPV4_START : 0n) + ipNumber(ip);
 
 /** Accepts HAProxy's forms, such as `10.0.0.0/255.0.0.0`. Returns null for anything else, such as a host name. */
 export function parseNetwork(text: string): string | null {
   const [ip = '', mask] = text.replace(/^::ffff:(?=[\d.]+$)/i, '').split('/');
-  const bits = mask !== undefined && isIpv4(mask) ? (numberOf(mask) - IPV4_START).toString(2).padStart(32, '0') : null;
+  const bits = mask !== undefined && isIpv4(mask) ? ipNumber(mask).toString(2).padStart(32, '0') : null;
   if (bits?.includes('01') === true) return null;
   const network = mask === undefined ? ip : `${ip}/${bits?.replaceAll('0', '').length ?? mask}`;
   return isCidr(network) ? network : null;
@@ -80,12 +75,9 @@ export function rangesOf(formula: Formula): Ranges {
 }
 
 function format(start: bigint, hostBits: bigint): string {
-  const [count, width, radix] = start >= IPV4_START ? [4, 8, 10] : [8, 16, 16];
-  const parts = Array.from({ length: count }, (_, at) =>
-    BigInt.asUintN(width, start >> BigInt((count - 1 - at) * width)).toString(radix),
-  );
-  const ip = canonicalIp(parts.join(count === 4 ? '.' : ':')) ?? '';
-  return hostBits === 0n ? ip : `${ip}/${count * width - Number(hostBits)}`;
+  const isV4 = start >= IPV4_START;
+  const ip = isV4 ? ipFromNumber(start - IPV4_START, 'ipv4') : ipFromNumber(start, 'ipv6');
+  return hostBits === 0n ? ip : `${ip}/${(isV4 ? 32n : 128n) - hostBits}`;
 }
 
 export function networksOf(ranges: Ranges): string[] {
