@@ -1,6 +1,6 @@
 /** Translates the filters and timeouts of a rule. No text from a route is read as a `%{…}` variable. */
 import type { RouteInput } from '@flotilla/controlplane/provider';
-import type { FilterInput } from '@flotilla/shared';
+import { type FilterInput, parseDurationMs } from '@flotilla/shared';
 import { uniqueHeaders } from './matches.ts';
 import type { BackendReference, Cors, Filter, HeaderModifier, ListenerSpec, Redirect, Rule } from './types.ts';
 
@@ -13,7 +13,6 @@ const SUPPORTED = new Set([
   'CORS',
 ]);
 const DEFAULT_PORTS: Readonly<Record<string, number>> = { http: 80, https: 443 };
-const UNIT_MS: Readonly<Record<string, number>> = { h: 3_600_000, m: 60_000, s: 1_000, ms: 1 };
 const TIMEOUT_MIN_MS = 10;
 const DURATION_MAX_MS = 86_400_000;
 const CORS_DEFAULT_MAX_AGE_S = 5;
@@ -143,12 +142,6 @@ export function timeoutsOf({ timeouts }: Rule): Pick<RouteInput, 'timeouts'> {
   const given = [timeouts?.request, timeouts?.backendRequest].filter((text) => text !== undefined);
   if (given.length === 0) return {};
   // Zero disables a timeout.
-  const limitsMs = given.map(durationMs).filter((ms) => ms > 0);
+  const limitsMs = given.map((text) => parseDurationMs(text) ?? 0).filter((ms) => ms > 0);
   return { timeouts: { requestMs: Math.max(Math.min(...limitsMs, DURATION_MAX_MS), TIMEOUT_MIN_MS) } };
-}
-
-function durationMs(text: string): number {
-  return text
-    .matchAll(/(\d+)(h|ms|m|s)/g)
-    .reduce((sum, [, count, unit = '']) => sum + Number(count) * (UNIT_MS[unit] ?? 0), 0);
 }
