@@ -1,4 +1,5 @@
 /** DNS over TCP on one address (RFC 7766), with support for pipelined queries. */
+import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
 import { addressBytes } from '@flotilla/shared';
 import {
@@ -62,14 +63,8 @@ export async function listenTcp(
     if (connections.admit(socket)) serve(socket, respond, connections);
     else socket.destroy();
   });
-  await new Promise<void>((resolve, reject) => {
-    server.once('error', reject);
-    server.listen({ host: endpoint.address, port: endpoint.port, exclusive: true }, () => {
-      server.off('error', reject);
-      server.on('error', () => undefined);
-      resolve();
-    });
-  });
+  await once(server.listen({ host: endpoint.address, port: endpoint.port, exclusive: true }), 'listening');
+  server.on('error', () => undefined);
   return server;
 }
 

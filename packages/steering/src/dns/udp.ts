@@ -1,5 +1,6 @@
 /** DNS over UDP on one address: in batches if this system allows it, and otherwise with `node:dgram`. */
 import { createSocket } from 'node:dgram';
+import { once } from 'node:events';
 import { isIP, isIPv6 } from 'node:net';
 import { BatchSocket, hasKnownSocketHandles, isSystemError, NativeSocket } from '@flotilla/native';
 import { addressBytes } from '@flotilla/shared';
@@ -65,17 +66,16 @@ export async function listenWithDgram(address: string, port: number, respond: Ud
     // Send errors are ignored: a real client retries, and the source address may be spoofed.
     if (answer !== null && client.port !== 0) sendDatagram(socket, Buffer.from(answer), client);
   });
-  await new Promise<void>((resolve, reject) => {
-    socket.once('error', reject);
-    socket.bind({ port, address, exclusive: true }, () => {
-      socket.off('error', reject);
-      socket.on('error', () => undefined);
-      resolve();
-    });
-  }).catch((error: unknown) => {
+  try {
+    // The socket can emit its result before `bind` returns.
+    const listening = once(socket, 'listening');
+    socket.bind({ port, address, exclusive: true });
+    await listening;
+  } catch (error) {
     socket.close();
     throw error;
-  });
+  }
+  socket.on('error', () => undefined);
   try {
     socket.setRecvBufferSize(UDP_QUEUE_BYTES);
   } catch {
