@@ -26,10 +26,6 @@ export class WeightedChoice<T> {
     this.#count = Math.min(max, Math.floor(sum / maxWeight));
   }
 
-  get size(): number {
-    return this.#values.length;
-  }
-
   get all(): readonly T[] {
     return this.#values;
   }
