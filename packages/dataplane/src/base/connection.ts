@@ -116,8 +116,6 @@ export interface OpenRequest {
 }
 
 export interface ClientConnection {
-  /** True if no request or stream is in flight. */
-  idle(): boolean;
   /**
    * Closes gracefully after the in-flight requests, or immediately if idle. Also called at the maximum connection age,
    * so `closing()` may be false.

@@ -34,10 +34,6 @@ class UndecidedConnection implements ClientConnection {
     receive(accepted.socket, this);
   }
 
-  idle(): boolean {
-    return (this.#http2 ?? this.#http1).idle();
-  }
-
   isFinished(): boolean {
     return this.#http2?.isFinished() === true;
   }

@@ -85,13 +85,13 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
     return this.#draining || (this.endedMs < Infinity && this.#rest === null && !this.#isPipelined);
   }
 
-  idle(): boolean {
+  #isIdle(): boolean {
     return this.#state === STATE.head && this.#input === null;
   }
 
   close(): void {
     this.#draining = true;
-    if (this.idle()) this.#startClosing();
+    if (this.#isIdle()) this.#startClosing();
   }
 
   /** Makes the next response the last. If no request arrives, the connection closes as it would in a drain. */
@@ -170,7 +170,7 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
       if (!this.#lingering().discard(length)) this.#socket.destroy();
       return;
     }
-    if (this.idle() || this.#state === STATE.body) this.#sinceMs = this.#context.timers.nowMs;
+    if (this.#isIdle() || this.#state === STATE.body) this.#sinceMs = this.#context.timers.nowMs;
     if (this.#rest === null) this.#process(buffer, length);
     else {
       this.#bufferInput(buffer, 0, length);
@@ -209,7 +209,7 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
     if (at < length) this.#handleSurplus(buffer, at, length);
     this.#pipeline?.requestFlush();
     if (this.endedMs < Infinity) this.#onInputEnd();
-    else if (this.idle() && this.#endsItself()) this.#startClosing();
+    else if (this.#isIdle() && this.#endsItself()) this.#startClosing();
   }
 
   #handleSurplus(buffer: Buffer, start: number, end: number): void {

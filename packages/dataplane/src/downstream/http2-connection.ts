@@ -72,10 +72,6 @@ export class Http2Connection extends HttpConnection implements ClientConnection,
 
   // ---- calls from the listener ----
 
-  idle(): boolean {
-    return this.#session.streams.size === 0;
-  }
-
   isFinished(): boolean {
     return this.#session.isEnded && backlogBytes(this.accepted.socket) === 0;
   }
@@ -177,7 +173,7 @@ export class Http2Connection extends HttpConnection implements ClientConnection,
   #check(): void {
     const { timers } = this.accepted.context;
     const { nowMs } = timers;
-    if (this.idle()) this.#history = null;
+    if (this.#session.streams.size === 0) this.#history = null;
     const session = this.#session;
     const previousBytes = this.#backlogBytes;
     this.#backlogBytes = this.accepted.socket.writableLength > 0 ? backlogBytes(this.accepted.socket) : 0;

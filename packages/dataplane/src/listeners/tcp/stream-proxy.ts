@@ -63,11 +63,6 @@ export class StreamProxy implements ClientConnection {
     else this.#route(accepted.tls?.serverName ?? '');
   }
 
-  /** A stream is never idle for the purpose of a drain. */
-  idle(): boolean {
-    return false;
-  }
-
   /** Does nothing: a stream runs until a peer closes it or the drain deadline passes. */
   close(): void {}
 
