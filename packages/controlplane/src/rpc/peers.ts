@@ -28,7 +28,6 @@ export interface PeerView {
   readonly stalled: boolean;
   /** True if the peer's disk is full or nearly full. Older versions do not report this. */
   readonly diskFull: boolean;
-  readonly activeRevision: number;
   readonly appliedIndex: number;
   readonly connections: number;
   readonly drained: boolean;
@@ -65,7 +64,6 @@ const UNREACHABLE: PeerView = {
   current: false,
   stalled: false,
   diskFull: false,
-  activeRevision: 0,
   appliedIndex: 0,
   connections: 0,
   drained: false,
@@ -234,7 +232,6 @@ function parseView(text: string): PeerView {
     current: body.stale === false,
     stalled: body.stalled === true,
     diskFull: body.diskFull === true,
-    activeRevision: parseCount(body.activeRevision),
     appliedIndex: parseCount(body.appliedIndex),
     connections: parseCount(body.connections),
     drained: body.drained === true,
