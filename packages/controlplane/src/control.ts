@@ -10,7 +10,7 @@ import { hostname } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { MessagePort } from 'node:worker_threads';
 import { RaftError } from '@flotilla/raft';
-import { errorText, EXIT, formatHostPort, type HostPort, type NodeCondition } from '@flotilla/shared';
+import { errorText, EXIT, formatHostPort, type NodeCondition } from '@flotilla/shared';
 import { type Logger, reportBug } from '@flotilla/shared/runtime';
 import type { FastifyInstance } from 'fastify';
 import { Authenticator } from './api/auth.ts';
@@ -115,10 +115,6 @@ class Control implements ControlHandle {
 
   get apiUrl(): string {
     return this.#apiUrl;
-  }
-
-  get raftAddress(): HostPort {
-    return this.#boot.raftAddress;
   }
 
   get condition(): NodeCondition {

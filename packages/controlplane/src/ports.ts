@@ -214,7 +214,6 @@ export interface ControlLinks {
 export interface ControlHandle {
   /** The URL at which the API listens, such as `http://127.0.0.1:7400`. */
   readonly apiUrl: string;
-  readonly raftAddress: HostPort;
   readonly condition: NodeCondition;
   /** Connects a proxy thread that has started or restarted. Replaces any previous port of that thread. */
   addProxyPort(threadId: number, port: MessagePort): void;
