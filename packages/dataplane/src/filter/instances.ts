@@ -128,8 +128,7 @@ export class FilterInstances {
     const filter = filterName(config);
     const context = this.#context;
     const { filters } = context.stats.listener(listener);
-    const events = filters.get(filter) ?? new Map<string, number>();
-    filters.set(filter, events);
+    const events = filters.getOrInsertComputed(filter, () => new Map<string, number>());
     return {
       listener,
       route,

@@ -56,8 +56,7 @@ function parseLines(
 ): Statement[] {
   const register = ({ file, line }: Line, text: string): Directive => {
     const key = `${file}:${line}:${text}`;
-    const directive = directives.get(key) ?? { file, line, text };
-    directives.set(key, directive);
+    const directive = directives.getOrInsert(key, { file, line, text });
     report.expect(directive);
     return directive;
   };

@@ -49,8 +49,7 @@ export class VirtualServers {
     const { statement, protocol, port } = service;
     const translated = translatePool(service, this.#context);
     const key = `${protocol} ${port} ${ips.toSorted().join(' ')}`;
-    const added = this.#added.get(key) ?? this.#add(service, ips, translated);
-    this.#added.set(key, added);
+    const added = this.#added.getOrInsertComputed(key, () => this.#add(service, ips, translated));
     for (const item of [added.listener, added.pool]) draft.comment(item, origin(statement));
     const differs = added.signature !== signatureOf(translated);
     if (differs) {

@@ -170,8 +170,7 @@ export class Zones {
     const { name, zone, ttlSeconds, mayBeAlias } = entry;
     const owner = this.#owner(wireName(name.name), zone);
     const key = `${name.set} ${name.maxAnswers} ${ttlSeconds} ${mayBeAlias} ${name.isByRegion}`;
-    const destination = this.#destinations.get(key) ?? destinationOf(entry);
-    this.#destinations.set(key, destination);
+    const destination = this.#destinations.getOrInsertComputed(key, () => destinationOf(entry));
     owner.alias = destination.alias;
     owner.byRegion = destination.byRegion;
     for (const [type, choice] of destination.records) owner.records.set(type, choice);

@@ -285,8 +285,7 @@ export class KernelEngine {
     return topology.services.flatMap(({ service, paths, obstacle }) => {
       if (obstacle !== null) this.#obstacles.set(service.listener, obstacle);
       if (paths === null) return [];
-      const transition = this.#transitions.get(keyOf(service)) ?? new Transition(service, nowMs);
-      this.#transitions.set(keyOf(service), transition);
+      const transition = this.#transitions.getOrInsertComputed(keyOf(service), () => new Transition(service, nowMs));
       return [{ service, buckets: transition.update(service, nowMs), paths }];
     });
   }

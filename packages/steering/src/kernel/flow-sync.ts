@@ -144,8 +144,7 @@ export class FlowSync {
 
   #list(service: KernelService): Promise<Flows | null> {
     const key = keyOf(service);
-    const listing = this.#listing.get(key) ?? listFlows(this.#mapOf(service));
-    this.#listing.set(key, listing);
+    const listing = this.#listing.getOrInsertComputed(key, () => listFlows(this.#mapOf(service)));
     return listing.finally(() => this.#listing.delete(key));
   }
 

@@ -123,8 +123,7 @@ export class Calls {
   }
 
   #token(member: Member, timeoutMs: number): Promise<string | null> {
-    const login = this.#logins.get(member) ?? new Login(this.#user);
-    this.#logins.set(member, login);
+    const login = this.#logins.getOrInsertComputed(member, () => new Login(this.#user));
     return login.token(async (name, password) => {
       const call = { method: AUTHENTICATE, request: { name, password }, metadata: metadataWith(null), timeoutMs };
       return (await member.request(call)).token;

@@ -73,8 +73,7 @@ function acquire(context: DataplaneContext, secret: string) {
   const shared: Shared = SHARED.get(context) ?? { verifier: new Verifier(context.timers), lists: new Map() };
   SHARED.set(context, shared);
   const { verifier, lists } = shared;
-  const entry = lists.get(secret) ?? { list: new UserList(), filtersCount: 0 };
-  lists.set(secret, entry);
+  const entry = lists.getOrInsertComputed(secret, () => ({ list: new UserList(), filtersCount: 0 }));
   entry.filtersCount++;
   const release = (): void => {
     if (--entry.filtersCount === 0) lists.delete(secret);

@@ -41,7 +41,5 @@ export class Capacity {
 const capacities = new WeakMap<DataplaneContext, Capacity>();
 
 export function capacityOf(context: DataplaneContext): Capacity {
-  const capacity = capacities.get(context) ?? new Capacity();
-  capacities.set(context, capacity);
-  return capacity;
+  return capacities.getOrInsertComputed(context, () => new Capacity());
 }

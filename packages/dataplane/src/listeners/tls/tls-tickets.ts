@@ -46,12 +46,10 @@ export class SessionTickets {
 }
 
 function keysOf({ secret, keys }: Entry, context: string): KeyPair {
-  let pair = keys.get(context);
-  if (pair === undefined) {
-    pair = [new TicketKey(secret, `${context} main`), new TicketKey(secret, `${context} alternate`)];
-    keys.set(context, pair);
-  }
-  return pair;
+  return keys.getOrInsertComputed(context, () => [
+    new TicketKey(secret, `${context} main`),
+    new TicketKey(secret, `${context} alternate`),
+  ]);
 }
 
 /** A resumed session keeps its client certificate, so a client could never present the replacement of an expired one. */

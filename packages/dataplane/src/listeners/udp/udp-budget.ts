@@ -21,9 +21,7 @@ export interface Evictable {
 const budgets = new WeakMap<ListenerEnvironment, UdpBudget>();
 
 export function budgetOf(environment: ListenerEnvironment): UdpBudget {
-  const budget = budgets.get(environment) ?? new UdpBudget(environment);
-  budgets.set(environment, budget);
-  return budget;
+  return budgets.getOrInsertComputed(environment, () => new UdpBudget(environment));
 }
 
 export class UdpBudget {

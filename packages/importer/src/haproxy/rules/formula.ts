@@ -78,8 +78,7 @@ const members = new WeakMap<Junction, Set<unknown>>();
 
 function isAbsorbed(part: Formula, siblings: readonly Formula[]): boolean {
   if (typeof part === 'boolean' || part.kind !== 'or') return false;
-  const own = members.get(part) ?? new Set(part.parts.map(identity));
-  members.set(part, own);
+  const own = members.getOrInsertComputed(part, () => new Set(part.parts.map(identity)));
   return siblings.some((sibling) => own.has(identity(sibling)));
 }
 

@@ -186,8 +186,7 @@ class Router {
   routesFor(choice: Choice, failover: string | undefined): Route[] {
     const { condition, backend, site } = choice;
     const key = `${backend} ${failover}`;
-    const branches = this.#branches.get(key) ?? this.#branchesOf(backend, failover);
-    this.#branches.set(key, branches);
+    const branches = this.#branches.getOrInsertComputed(key, () => this.#branchesOf(backend, failover));
     site.scope.context.report.translated(site.statement);
     return attempt(
       () => {

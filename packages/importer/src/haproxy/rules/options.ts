@@ -18,8 +18,7 @@ function ownSetting(scope: Scope, ...words: string[]): Statement | null {
   if (statement === null || scope.proxy === scope.frontend) return statement;
   const { section } = scope.frontend;
   // A frontend can have thousands of rules and backends, so its result is remembered.
-  const inEffect = effective.get(section) ?? new Map<string, Statement | null>();
-  effective.set(section, inEffect);
+  const inEffect = effective.getOrInsertComputed(section, () => new Map<string, Statement | null>());
   if (!inEffect.has(words.join())) inEffect.set(words.join(), lastOf(section, ...words));
   return statement === inEffect.get(words.join()) ? null : statement;
 }
