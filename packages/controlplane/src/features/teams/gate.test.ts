@@ -141,12 +141,7 @@ it.each<[string, () => object | Promise<object>, string, string]>([
   ],
   ['a pool of the cluster', () => ({ routes: [{ pool: 'rival-shared' }] }), 'routes[0].pool', 'no pool'],
   ['a mirror', () => ({ filters: [{ type: 'mirror', pool: 'rival' }] }), 'filters[0].pool', 'no pool'],
-  [
-    'a shared limit',
-    () => ({ filters: [{ type: 'concurrency-limit', name: 'rival', requests: 1 }] }),
-    'filters[0].name',
-    '"shop-"',
-  ],
+  ['a shared name', () => ({ pools: [{ name: 'auth', backends: ['127.0.1.1:80'] }] }), 'pools[0].name', '"shop-"'],
   ['files', () => ({ routes: [{ match: { path: '/a' }, files: { root: '/etc' } }] }), 'routes[0].files', 'admin'],
   ['a plug-in', () => ({ filters: [{ type: 'plugin', name: 'any' }] }), 'filters[0]', 'admin'],
   ['a listener', () => ({ listener: { maxConnections: 1 } }), 'listener', 'admin'],

@@ -115,9 +115,9 @@ export const MEANINGS = {
 
   'pools.name': 'sharedName',
   'affinity.scopes': 'sharedName',
-  'filter concurrency-limit.name': 'sharedName',
+  'filter concurrency-limit.name': 'limitName',
   'filter oidc.tenant': 'sharedName',
-  'filter rate-limit.name': 'sharedName',
+  'filter rate-limit.name': 'limitName',
 
   'backends.address': 'backend',
   'discover.name': 'discovered',

@@ -4,6 +4,8 @@ import { ID_PATTERN } from '@flotilla/shared/schema';
 import { type SchemaNode, TAG } from '@flotilla/shared/traversal';
 import { expect, it } from 'vitest';
 import { TestLog } from '../../../state-machine/testing/log.ts';
+import { AppLog } from '../testing/app-log.ts';
+import { appOf } from '../testing/samples.ts';
 import { Holdings } from './holdings.ts';
 import { ALLOWED_FIELDS, MEANINGS } from './scope-fields.ts';
 import { scopeErrors } from './scope-file.ts';
@@ -65,9 +67,11 @@ it('refuses a foreign value in each field that holds the name of an item, a URL 
       'backends.id',
       'certificates.name',
       'filters.client-certificate.errorUrl',
+      'filters.concurrency-limit.name',
       'filters.forward-auth.signInUrl',
       'filters.jwt.issuer',
       'filters.oidc.afterLogoutUrl',
+      'filters.rate-limit.name',
       ...[...ALLOWED_FIELDS.keys()].flatMap((kind) =>
         kind.startsWith('filter ') ? `filters.${kind.slice(7)}.forPool` : [],
       ),
@@ -93,6 +97,21 @@ it('checks the port of a health check like that of its backend', () => {
   expect(errors({ backends: [backend], health: { port: 22 } })).toEqual(missing);
   expect(errors({ pools: [{ name: 'shop-a', backends: [{ ...backend, healthPort: 22 }] }] })).toEqual(missing);
 });
+
+it.each(['rate-limit', 'concurrency-limit'])(
+  "allows any name for a %s, unless its prefix makes it another app's",
+  (type) => {
+    const log = new AppLog();
+    log.apply(appOf('shop--eu'));
+    const own = new Holdings(log.state, scope);
+    const errors = (name: string) =>
+      scopeErrors({ scope, own }, { app: 'shop', hosts: [], filters: [{ type, name }] }, undefined).map(
+        ({ message }) => message,
+      );
+    const reserved = ['shop--eu--login is reserved for app shop--eu'];
+    expect(['login', 'shop-login', 'eu--login', 'shop--eu--login'].map(errors)).toEqual([[], [], reserved, reserved]);
+  },
+);
 
 it('has meanings only for fields that it allows', () => {
   const unknown = Object.keys(MEANINGS).filter(

@@ -80,6 +80,9 @@ export const VALUE_CHECKS: Readonly<Record<Meaning, Check>> = {
     !(own.has('secret', name) && own.hasStored('secret', name)) &&
     `the apps of this token have no secret ${name}; set it with this token first, under a new name if an admin has created it`,
   sharedName,
+  // The name of a limit gets the app's prefix unless it has it already.
+  limitName: (name, place) =>
+    sharedName(name.startsWith(`${place.app.app}--`) ? name : `${place.app.app}--${name}`, place),
   backend(text, place) {
     const address = isSocketAddress(text) ? null : parseBackendAddress(text);
     if (address === null) return 'a Unix socket needs an admin';
