@@ -278,6 +278,7 @@ export const FEATURE_LEVELS = [
       storedItems: 'A team that replaces a secret or certificate keeps it while nothing uses it.',
       discoveredSubsets: 'The log has how long a DNS name that returns subsets omits an address.',
       coveredNames: 'A name that a wildcard of its certificate covers causes no warning about its challenge.',
+      outagePages: 'A rollback keeps the cached pages of a pool whose backends are all down.',
     },
     shims: [],
     fallbacks: [],

@@ -6,6 +6,7 @@ import { describe, expect, it } from 'vitest';
 import { Table } from '../../state/table.ts';
 import { sampleDocument, type TestCommand, TestLog } from '../../state-machine/testing/log.ts';
 import { AppLog } from '../apps/testing/app-log.ts';
+import { appOf } from '../apps/testing/samples.ts';
 import { addPurge, oldestFirst } from './state/purges.ts';
 
 const CACHED = [{ type: 'cache' }];
@@ -124,6 +125,22 @@ describe('automatic purges', () => {
     expect(pools()).toEqual([]);
     log.rollBack('shop');
     expect(pools()).toEqual(['shop']);
+  });
+
+  it.each([
+    [LEVEL_OF.outagePages, ['blog'], []],
+    [LEVEL_OF.outagePages - 1, ['*'], ['shop']],
+  ])('at level %i, cover %j at a rollback while all backends of another pool are down', (level, ofCluster, ofApp) => {
+    const log = new AppLog(level);
+    const apply = (app: string, lifetimeMs: number) =>
+      log.apply(appOf(app, { backends: ['10.0.0.1:80', '10.0.0.2:80'], filters: [{ type: 'cache', lifetimeMs }] }));
+    const purgedBy = ({ index }: { index: number }) =>
+      oldestFirst(log.state.cachePurges).flatMap((row) => (row.index === index ? (row.pool ?? '*') : []));
+    const { revision } = [apply('blog', 1_000), apply('shop', 1_000)][1]!;
+    apply('shop', 2_000);
+    log.observe('n1', false, 'shop/10-0-0-1-80', 'shop/10-0-0-2-80', 'blog/10-0-0-1-80');
+    expect(purgedBy(log.rollBack('shop'))).toEqual(ofApp);
+    expect(purgedBy(log.must({ type: 'config.rollback', revision }))).toEqual(ofCluster);
   });
 
   it('cover a deleted pool with its assets', () => {

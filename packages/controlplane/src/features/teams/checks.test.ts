@@ -36,3 +36,17 @@ it('lets a token take the leases with which an older command deploys its backend
   );
   expect(allowed).toEqual([2, 0, 0]);
 });
+
+it("refuses the purge of a wildcard that would reach another's cached site", () => {
+  const log = new AppLog();
+  const apply = (app: string, host: string) =>
+    log.apply({ app, hosts: [host], backends: ['10.0.0.1:80'], httpPort: 8080, filters: [{ type: 'cache' }] });
+  const purgeAs = (...apps: string[]) =>
+    purge({ own: new Holdings(log.state, { apps }), body: { host: '*.w.test' } } as Call);
+  apply('wild', '*.w.test');
+  apply('other', 'new.test');
+  expect(() => purgeAs('wild')).not.toThrow();
+  apply('blog', 'a.blog.w.test');
+  expect(() => purgeAs('wild')).toThrow('includes a cached site of somebody else');
+  expect(() => purgeAs('wild', 'blog')).not.toThrow();
+});

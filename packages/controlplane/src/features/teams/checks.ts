@@ -5,6 +5,7 @@ import { deployLeaseName } from '@flotilla/shared/runtime';
 import { LEASES_MAX_COUNT } from '../../state/limits.ts';
 import { backendKey } from '../../state-machine/index.ts';
 import type { Holdings, ItemKind } from '../apps/index.ts';
+import { routedSites } from '../cache/state/index.ts';
 import { type GuardRow, selectedRoutes } from '../guards/state/index.ts';
 import { foreignNames, SCOPE_LIMITS, outOfScope } from '../tokens/index.ts';
 import type { Call } from './call.ts';
@@ -41,13 +42,11 @@ export function hostInQuery({ own, query }: Call): void {
 export function purge({ own, body }: Call): void {
   const given = textOf((body as { host?: unknown }).host);
   const host = canonicalHost(given) ?? given;
-  const { listeners, providedRoutes } = own.state;
-  const sites = new Set([
-    ...[...listeners.entries()].flatMap(([, { routes }]) => routes.map(siteOf)),
-    ...[...providedRoutes.entries()].map(([, { route }]) => siteOf(route)),
-  ]);
+  const sites = routedSites(own.state);
   const site = host.startsWith('*') ? host : [host, ...widerHosts(host)].find((each) => sites.has(each));
   if (!own.has('host', site ?? host)) throw outOfScope(`the apps of this token have no host ${host}`);
+  if ([...sites].some(([other, hasCache]) => hasCache && widerHosts(other).includes(host) && !own.has('host', other)))
+    throw outOfScope(`${host} includes a cached site of somebody else; purge each of your names`);
 }
 
 /** A free name goes to the first token that uses it. */

@@ -1,6 +1,6 @@
 /**
  * Limits a token for apps to what its apps own. README.md describes the design.
- * @dependsOn apps, configuration, deployments, guards, tokens
+ * @dependsOn apps, cache, configuration, deployments, guards, tokens
  */
 import type { Feature } from '../../node/feature.ts';
 import { admit, check, show } from './gate.ts';

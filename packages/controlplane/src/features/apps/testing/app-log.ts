@@ -33,8 +33,8 @@ export interface AppLogOptions extends Pick<Options, 'edits' | 'exact'> {
 export class AppLog extends TestLog {
   node: NodePorts = { nodeId: 'n1', portOffset: 0 };
 
-  constructor() {
-    super();
+  constructor(level?: number) {
+    super(level);
     this.join('n1');
   }
 

@@ -9,8 +9,10 @@ import { recordAudit } from '../../../state/journal.ts';
 import type { CommandResult } from '../../../state/result.ts';
 import { Table } from '../../../state/table.ts';
 import { addPurge, oldestFirst, PURGE_LIMITS } from './purges.ts';
-import { hasCacheFilter, listenerCaches } from './reads.ts';
+import { hasCacheFilter, isDown, listenerCaches } from './reads.ts';
 import type { CachePurgeCommand, CacheTables } from './tables.ts';
+
+export { routedSites } from './reads.ts';
 
 const HOST_MAX_CHARS = 255;
 const PREFIX_MAX_CHARS = 1_024;
@@ -56,16 +58,24 @@ function purgePages(context: Writer, pools: readonly string[] | 'all'): void {
   else for (const pool of new Set(pools)) store(context, { pool, keepsImmutable: true });
 }
 
+/** While all backends of a pool are down, its stored pages keep the site up. A backend that a rollback has moved is not down yet. */
+function purgeAfterRollback(context: Context, pools: readonly string[] | 'all'): void {
+  const { state } = context;
+  const names = pools === 'all' ? state.pools.sortedKeys() : pools;
+  const purged = clusterLevel(state) >= LEVEL_OF.outagePages ? names.filter((pool) => !isDown(state, pool)) : names;
+  purgePages(context, purged.length === names.length ? pools : purged);
+}
+
 export const cacheState: StateFeature<CachePurgeCommand, CacheTables> = {
   tables: () => ({ cachePurges: new Table('cachePurges') }),
   secrecy: { cachePurges: 'public' },
   commands: { 'cache.purge': { level: LEVEL_OF.cache, schema: commandSchema(PURGE_FIELDS), apply: applyPurge } },
   onReleaseChanged: purgePages,
-  onAppRolledBack: purgePages,
+  onAppRolledBack: purgeAfterRollback,
   onShiftChanged(context: Writer, { shift, revision, endedAt }) {
     if (shift !== null && (revision === context.index || endedAt !== null)) purgePages(context, [shift.from, shift.to]);
   },
-  afterRollback: (context) => purgePages(context, 'all'),
+  afterRollback: (context) => purgeAfterRollback(context, 'all'),
   beforeGuardUndo(context, _revisions, { pools, backends }) {
     purgePages(context, [...Object.keys(pools), ...Object.keys(backends).map((key) => key.slice(0, key.indexOf('/')))]);
   },

@@ -1,8 +1,8 @@
-/** Finds the routes to which a cache filter applies. */
+/** Finds the routes to which a cache filter applies, and the pools that depend on it. */
 import type { StoredListener } from '@flotilla/shared';
 import { siteOf } from '@flotilla/shared/apps';
-import type { ReadonlyState } from '../../../state/state.ts';
-import type { StoredRoute } from '../../configuration/state/index.ts';
+import { backendKey, type ReadonlyState } from '../../../state/state.ts';
+import { backendIds, type StoredRoute } from '../../configuration/state/index.ts';
 
 interface WithFilters {
   readonly filters?: readonly { readonly type: string }[];
@@ -33,4 +33,10 @@ export function routedSites({ listeners, providedRoutes }: ReadonlyState): Map<s
   for (const [, row] of listeners.entries()) for (const route of row.routes) add(route, row);
   for (const [, { route, listener }] of providedRoutes.entries()) add(route, listeners.get(listener));
   return sites;
+}
+
+export function isDown(state: ReadonlyState, pool: string): boolean {
+  const row = state.pools.get(pool);
+  const ids = row === undefined ? [] : backendIds(state, row);
+  return ids.length > 0 && ids.every((id) => state.verdicts.get(backendKey(pool, id))?.verdict === 'down');
 }
