@@ -8,12 +8,13 @@ import { whileConfigured } from '../../node/while-configured.ts';
 import { accountRoutes } from './account-routes.ts';
 import type { Issuer } from './issuer.ts';
 import { acmeRoutes } from './routes.ts';
-import { acmeFamilies, acmeFindings } from './views.ts';
+import { acmeFamilies, acmeFindings, missingHookFindings } from './views.ts';
 
 export { resealDrafts } from './keys.ts';
 export { acmeViewOf } from './views.ts';
 
 export const acme: Feature = (node) => {
+  const lacksHook = !node.settings.acmeDnsHook && node.settings.witness !== true;
   let current: Issuer | undefined;
   async function loadIssuer(member: Member): Promise<Issuer> {
     const { createIssuer } = await import('./create-issuer.ts');
@@ -33,6 +34,7 @@ export const acme: Feature = (node) => {
         load: () => loadIssuer(member),
         start: (issuer) => ({
           leaderTasks: [{ run: () => issuer.run() }],
+          findings: () => (lacksHook ? missingHookFindings(member.host.state, member.host.nodeId) : []),
           onNodeRound() {
             if (!issuer.isIdle && member.host.status().role !== 'leader') issuer.abort();
           },

@@ -3,10 +3,10 @@ import type { AcmeCertificate } from '@flotilla/shared';
 import { certificateFacts } from '@flotilla/shared/runtime';
 import { acmeDomains } from '@flotilla/shared/schema';
 import { type Family, sample } from '../../metrics/exposition.ts';
-import { type Finding, WORK_GRACE_MS } from '../../node/finding.ts';
+import { type Finding, findingOf, WORK_GRACE_MS } from '../../node/finding.ts';
 import { type Keyring, sealedWith } from '../../secrets/keyring.ts';
 import type { ReadonlyState } from '../../state-machine/index.ts';
-import { servedCertificate } from '../configuration/state/index.ts';
+import { readSettings, servedCertificate, steeringOf } from '../configuration/state/index.ts';
 import { WARNINGS_MAX_COUNT } from './limits.ts';
 import { isOverdue } from './renewal.ts';
 import { accountId, certificateId, nextAttemptMs, settingsOf } from './state/reads.ts';
@@ -99,6 +99,19 @@ export function acmeFindings(state: ReadonlyState, nowMs = Date.now()): Finding[
       if (Date.parse(view.validTo ?? '') > nowMs) return { ...finding, graceMs };
       return { ...finding, graceMs, effect: 'Clients get no valid certificate for its names.' };
     });
+}
+
+/** Without a provider or a zone, only a hook can have obtained a certificate with dns-01, and any node may have to renew it. */
+export function missingHookFindings(state: ReadonlyState, nodeId: string): Finding[] {
+  if (steeringOf(state).dns !== null || readSettings(state).dnsProviders?.length) return [];
+  const warnings = Array.from(state.acmeCertificates.entries()).flatMap(([, row]) => {
+    const acme = row.issued && settingsOf(state, row);
+    const needsHook = acme && (acme.challenge === 'dns-01' || acme.domains.some((name) => name.startsWith('*.')));
+    return needsHook
+      ? `node ${nodeId} has no acmeDnsHook, so as the leader it cannot renew certificate ${row.names[0]}`
+      : [];
+  });
+  return findingOf(warnings.slice(0, 1), { code: 'node-warning', subject: `${nodeId}/acmeDnsHook` });
 }
 
 function warningOf({ name, status, validTo, fault, nextAttemptAt }: AcmeCertificate, nowMs: number): string {

@@ -198,3 +198,12 @@ it('warns that a wildcard needs a DNS provider, unless the node has a hook', () 
   log.node = { ...log.node, acmeDnsHook: 'hook' };
   expect(warningsOf(log.propose(shop('*')))).toBe('');
 });
+
+it('warns that another challenge for an issued certificate is not tried before its renewal', () => {
+  const switched = shop('shop', { acme: { challenge: 'dns-01' } });
+  log.apply(shop());
+  expect(warningsOf(log.propose(switched))).toBe('');
+  issue('shop-example-com');
+  expect(warningsOf(log.apply(switched))).toContain('flotilla certs renew shop-example-com');
+  expect(warningsOf(log.propose(switched))).toBe('');
+});

@@ -2,6 +2,7 @@
 import { type ErrorDetail, KIND_OF } from '@flotilla/shared';
 import { type ListenerRef, servesHttp, widerHosts, wildcardOf } from '@flotilla/shared/apps';
 import type { ReadonlyState } from '../../../state-machine/index.ts';
+import { certificateId } from '../../acme/state/index.ts';
 import { hidesCertificate } from '../../configuration/index.ts';
 import { challengeWarnings, rowsOf, servedCertificate } from '../../configuration/state/index.ts';
 import { type Batch, refuseConflicts } from './batch.ts';
@@ -145,7 +146,12 @@ function orderWarnings({ after, batch }: Review, { app, certificates }: Target):
   const hasHook = Boolean(batch.options.node.acmeDnsHook);
   return certificates.flatMap(({ name }) => {
     const acme = after.certificates.get(name)?.acme;
-    return acme ? challengeWarnings(after, acme, { path: certificatePath(app, name, '.acme'), hasHook }) : [];
+    if (acme === undefined) return [];
+    const [path, before] = [certificatePath(app, name, '.acme'), batch.state.certificates.get(name)?.acme];
+    const isIssued = Boolean(after.acmeCertificates.get(certificateId(acme))?.issued);
+    const isUntried = isIssued && before !== undefined && before.challenge !== acme.challenge;
+    const message = `the new challenge is not tried before the next renewal; to try it now, run: flotilla certs renew ${name}`;
+    return [...challengeWarnings(after, acme, { path, hasHook }), ...(isUntried ? [{ path, message }] : [])];
   });
 }
 
