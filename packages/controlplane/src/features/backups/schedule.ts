@@ -40,7 +40,9 @@ export class Schedule {
   onRound(): void {
     const { host, opened } = this.#member;
     if (!opened || this.#isRunning || this.#run?.isAlive() === true) return;
-    const keyIds = this.#node.api.sealing.keyring.configuredIds;
+    // The CA rejects the previous key of an account, so its change makes a backup due too.
+    const accountKeys = Array.from(host.state.acmeAccounts.entries(), ([, { keyPem }]) => hash('sha256', keyPem));
+    const keyIds = [...this.#node.api.sealing.keyring.configuredIds, ...accountKeys];
     const { newest } = this;
     const isWorking = newest !== undefined && this.#retryMs === 0;
     if ((isWorking && isDue(newest, { revision: host.revision, keyIds })) || performance.now() >= this.#nextRunMs)
