@@ -128,7 +128,8 @@ const REMEDY: Readonly<Record<CertificateAge['use'], string>> = {
   node: 'replace its files (flotilla certs issue) and send the node SIGHUP',
   api: 'replace its files and send the node SIGHUP',
   authority: 'create a new CA (flotilla certs init) and issue new certificates before that date',
-  listener: 'upload a new one (flotilla certs put)',
+  listener:
+    'upload a new one (flotilla certs put), or delete it if it is no longer used (flotilla delete certificates)',
 };
 
 /** True for certificates that the status lists: the node's own, and configured ones that have warnings. */
