@@ -69,7 +69,9 @@ it.skipIf(!hasBrowser)('changes, closes, deploys, shifts and rolls back its app'
   const closed = shopFile({ filters: [{ type: 'basic-auth', users: 'shop-users' }] });
   expect((await run('shop', 'diff', closed)).stdout).toContain('shop-users');
   await succeed('shop', 'apply --yes --confirm-within 5m', closed);
+  expect((await run('rival', 'abort')).stderr).toContain("there is no guarded change from this token's team");
   await succeed('shop', 'confirm');
+  expect((await run('admin', 'abort')).stderr).toContain('there is no guarded change;');
   expect((await visit('shop.test')).status).toBe(401);
   await succeed('shop', 'rollback --app shop --yes');
   await succeed('shop', 'maintenance --app shop');

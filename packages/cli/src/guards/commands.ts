@@ -49,7 +49,11 @@ function guardsCommand(): Command {
         const context = apiContext(command);
         const { client, format } = context;
         if (options.wait === true)
-          return follow(context, revision ?? only(await activeGuards(client), 'guarded change'), options);
+          return follow(
+            context,
+            revision ?? (await only(client, await activeGuards(client), 'guarded change')),
+            options,
+          );
         if (revision === undefined) {
           const items = await allGuards(client);
           return show(renderList(format, { value: { items }, rows: items, columns: COLUMNS }));
@@ -71,7 +75,8 @@ function confirmCommand(): Command {
       const active = given === undefined ? await activeGuards(client) : [];
       const waiting = active.filter(({ confirmLeftMs }) => confirmLeftMs !== null);
       // A confirmation would end any other watch early, which needs its revision.
-      const revision = given ?? only(waiting.length > 0 ? waiting : active.filter(isShift), 'change to confirm');
+      const revision =
+        given ?? (await only(client, waiting.length > 0 ? waiting : active.filter(isShift), 'change to confirm'));
       const { body } = await client.call('POST /v1/guards/:revision/confirm', { params: { revision } });
       showDone(format, `${body.status === 'watching' ? 'confirmed; ' : ''}${resultText(body)}`, body);
     })
@@ -83,7 +88,8 @@ function abortCommand(): Command {
     .argument('[revision]', 'default: the only change that is still guarded', wholeNumber)
     .action(async (revision: number | undefined, _options: object, command: Command) => {
       const context = apiContext(command);
-      await abort(context, revision ?? only(await activeGuards(context.client), 'guarded change'));
+      const { client } = context;
+      await abort(context, revision ?? (await only(client, await activeGuards(client), 'guarded change')));
     })
     .addHelpText('after', examples('abort', 'abort 42'));
 }
@@ -125,7 +131,7 @@ function shiftCommand(): Command {
       if (options.abort === true) {
         if (route !== undefined)
           throw new CliError(EXIT.usage, `--abort takes no route; to select a shift, run: ${FLOTILLA} abort REVISION`);
-        return abort(context, only((await activeGuards(client)).filter(isShift), 'running shift'));
+        return abort(context, await only(client, (await activeGuards(client)).filter(isShift), 'running shift'));
       }
       if (to === undefined) throw new CliError(EXIT.usage, 'name the pool that gets the traffic with --to');
       const guard = options.guard ?? (await defaultWatchMs(client)) ?? STEP_DEFAULT_MS;
@@ -179,10 +185,13 @@ const activeGuards = async (client: ApiClient): Promise<Guard[]> =>
 const isShift = ({ shift }: Guard): boolean => shift !== null;
 
 /** Returns the revision of the only candidate. */
-function only(candidates: readonly Guard[], what: string): number {
+async function only(client: ApiClient, candidates: readonly Guard[], what: string): Promise<number> {
   const [first] = candidates;
-  if (first === undefined)
-    throw new CliError(EXIT.failure, `there is no ${what}; for recent results, run: ${FLOTILLA} guards`);
+  if (first === undefined) {
+    const { scope } = await client.get('GET /v1/caller');
+    const whose = scope === undefined ? '' : " from this token's team, and it cannot see those of an admin";
+    throw new CliError(EXIT.failure, `there is no ${what}${whose}; for recent results, run: ${FLOTILLA} guards`);
+  }
   if (candidates.length === 1) return first.revision;
   const lines = candidates.map(
     ({ revision, author, summary }) => `  ${oneLine(`${revision} by ${author || 'anonymous'}: ${summary}`)}`,
