@@ -77,7 +77,9 @@ function certificateOf(value: unknown): string | undefined {
   const acme = isObject(value) ? (value['acme'] as { domains: string[]; directory: string } | undefined) : undefined;
   if (acme !== undefined) return `${acme.domains.join(', ')}, from ${acme.directory}`;
   if (value === '') return 'ACME';
-  return certificateText(isObject(value) ? value['certPem'] : value);
+  const pem = isObject(value) ? value['certPem'] : value;
+  // The edits of an app have no PEM texts.
+  return pem === undefined ? 'an uploaded certificate' : certificateText(pem);
 }
 
 function changed(path: string, before: string | undefined, after: string | undefined): string {

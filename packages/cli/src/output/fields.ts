@@ -28,7 +28,9 @@ export function valueText(value: unknown): string {
 
 /** Returns one line for each non-default field of `value`. `path` is its diff path, e.g. `pools.api.backends.b1`. */
 export function fieldLines(path: string, value: unknown): string[] {
-  return [...linesOf(omitDefaults(nodeAt(ConfigSchema as object, path), value), '', !path.endsWith(']'))];
+  // The edits of an app list its routes by host, and not by listener.
+  const inConfig = path.replace(/^hosts\..*?(\.routes\[.*\]|$)/, (_, route) => `listeners.any${route && '.routes[0]'}`);
+  return [...linesOf(omitDefaults(nodeAt(ConfigSchema as object, inConfig), value), '', !path.endsWith(']'))];
 }
 
 /** The names of routes are optional and can repeat, and their order matters, so they are identified by position. */

@@ -44,6 +44,23 @@ it('formats durations in a readable unit', () => {
 describe('configuration diffs', () => {
   const shown = (...changes: Change[]) => plain(renderDiff({ changes, impact: {} })).split('\n');
 
+  it('shows the edits of an app without defaults, and an upload without its text', () => {
+    const redirect = { scheme: 'https', host: null, status: 308 };
+    expect(
+      shown(
+        { path: 'hosts.http://wiki.test.routes[/a.b].redirect', before: redirect },
+        { path: 'hosts.https://wiki.test', after: { routes: [{ pool: 'wiki', split: [], redirect: null }] } },
+        { path: 'certificates.wiki', after: { isPresented: true } },
+      ),
+    ).toEqual([
+      '- hosts.http://wiki.test.routes[/a.b].redirect',
+      '-   scheme: https',
+      '+ hosts.https://wiki.test',
+      '+   routes[0].pool: wiki',
+      '+ certificates.wiki: an uploaded certificate',
+    ]);
+  });
+
   it('lists the non-default fields of added and removed objects', () => {
     const [pool] = configOf({
       pools: [{ name: 'new', health: { path: '/' }, backends: [{ id: 'b1', address: 'a:1' }] }],
