@@ -1,6 +1,6 @@
 /**
  * Apps: sites that are applied as units, and own their routes, pools and certificates. README.md describes the design.
- * @dependsOn configuration, deployments, guards, health, providers, tokens
+ * @dependsOn acme, configuration, deployments, guards, health, providers, tokens
  */
 import type { Feature } from '../../node/feature.ts';
 import { findingOf } from '../../node/finding.ts';

@@ -1,4 +1,7 @@
-/** Writes a daily backup from this node's own state, if it has a `backupDir`. It has no replicated state. */
+/**
+ * Writes a daily backup from this node's own state, if it has a `backupDir`. It has no replicated state.
+ * @dependsOn acme
+ */
 import { type Family, sample } from '../../metrics/exposition.ts';
 import type { Feature } from '../../node/feature.ts';
 import { Schedule } from './schedule.ts';

@@ -1,6 +1,6 @@
 /**
  * The control side of the response cache: its purges, and the memory in which the proxy threads keep it.
- * @dependsOn apps, configuration, deployments, guards, memory
+ * @dependsOn apps, configuration, deployments, guards, health, memory
  */
 import { countOpenItems } from '@flotilla/shared';
 import { MemoryGauge } from '@flotilla/shared/runtime';
