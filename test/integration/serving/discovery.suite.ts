@@ -131,7 +131,8 @@ it.runIf(hasBrowser)('shows discovered backends in the dashboard and changes the
     const weight = page.locator(`tr[data-key="api/${idOf(1)}"]`, { hasText: 'DNS' }).getByRole('spinbutton');
     await weight.fill('17');
     await weight.press('Enter');
-    await page.locator('.notification', { hasText: `${idOf(1)}: weight 100 → 17` }).waitFor();
+    const address = `127.0.0.1:${cluster.backends[1]?.port}`;
+    await page.locator('.notification', { hasText: `${address}: weight 100 → 17` }).waitFor();
   } finally {
     await browser.close();
   }

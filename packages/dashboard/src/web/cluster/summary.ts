@@ -3,6 +3,7 @@ import type { ApiResponse, MemberStatus } from '@flotilla/shared/api';
 import type { Problem, ProblemSeverity } from '@flotilla/shared/problems';
 import { abbreviated, count } from '../ui/format.ts';
 import type { Tone } from '../ui/labels.tsx';
+import { withBackendNames } from './backend-names.ts';
 import type { ClusterState } from './state.ts';
 
 export const SEVERITY_TONES: Readonly<Record<ProblemSeverity, Tone>> = {
@@ -36,7 +37,9 @@ export function summary(
   if (list === undefined && errors.length === 0)
     return { tone: 'quiet', title: 'Checking for problems …', details: [] };
   // The status is loaded more often than the list, and the banner must not contradict the pages.
-  const problems = (list?.items ?? []).filter(({ code }) => code !== 'no-quorum' || !status.quorum);
+  const problems = (list?.items ?? [])
+    .filter(({ code }) => code !== 'no-quorum' || !status.quorum)
+    .map((problem) => ({ ...problem, summary: withBackendNames(problem.summary) }));
   const details = [...errors];
   if (list?.isComplete === false) {
     const missing = list.nodes.flatMap(({ id, error }) => (error === null ? [] : id));

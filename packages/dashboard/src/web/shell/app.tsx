@@ -2,6 +2,7 @@
 import { useEffect, useErrorBoundary, useMemo, useRef } from 'preact/hooks';
 import { type ApiError, errorText, LOCAL } from '../api/client.ts';
 import { rejection, usePoll } from '../api/poll.ts';
+import { trackNames } from '../cluster/backend-names.ts';
 import { trackColors } from '../cluster/colors.tsx';
 import { ClusterContext, type ClusterState, useCluster } from '../cluster/state.ts';
 import { ConfirmationDialog } from '../ui/dialog.tsx';
@@ -18,6 +19,7 @@ import { SignIn } from './sign-in.tsx';
 
 const STATE_INTERVAL_MS = 1000;
 const ROLE_INTERVAL_MS = 10_000;
+const NAMES_INTERVAL_MS = 10_000;
 /** In clusters with more nodes than this, only the failing health observations are loaded. */
 const OBSERVERS_MAX_COUNT = 8;
 
@@ -55,6 +57,10 @@ function useClusterState(): Loaded {
   );
   // This is not an effect, because the pages ask for colors while they render.
   useMemo(() => cluster && trackColors(cluster), [cluster?.members, cluster?.health]);
+  // The topology can be megabytes, and an ID without a hyphen was not generated from an address.
+  const needsNames = health.data?.items.some(({ backend }) => backend.includes('-')) === true;
+  const topology = usePoll('GET /v1/topology', { query: LOCAL, everyMs: NAMES_INTERVAL_MS, enabled: needsNames }).data;
+  useEffect(() => trackNames(topology?.pools ?? []), [topology]);
   const first = caller.data === undefined ? caller : status;
   return { cluster, error: first.error ?? members.error ?? health.error, isUnreachable: first.error?.status === 0 };
 }

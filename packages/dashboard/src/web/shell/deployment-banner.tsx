@@ -2,6 +2,7 @@
 import type { Deployment } from '@flotilla/shared/api';
 import { LOCAL } from '../api/client.ts';
 import { usePoll } from '../api/poll.ts';
+import { withBackendNames } from '../cluster/backend-names.ts';
 import { abbreviated, count } from '../ui/format.ts';
 import { Sign } from '../ui/labels.tsx';
 
@@ -16,8 +17,8 @@ function DeploymentBanner({ deployment }: { deployment: Deployment }) {
           <Sign tone="quiet" />
           Deploying pool {pool}
         </strong>{' '}
-        {renewed.length > 0 && <span class="num">New release: {abbreviated(renewed)}.</span>}{' '}
-        {previous.length > 0 && <span class="num">Previous release: {abbreviated(previous)}.</span>}{' '}
+        {renewed.length > 0 && <span class="num">New release: {withBackendNames(abbreviated(renewed))}.</span>}{' '}
+        {previous.length > 0 && <span class="num">Previous release: {withBackendNames(abbreviated(previous))}.</span>}{' '}
         <small>
           <bdi>{author}</bdi>
         </small>

@@ -18,14 +18,14 @@ const IDENTITY_COLUMNS: readonly Column<BackendRow>[] = [
   {
     id: 'backend',
     title: 'Backend',
-    sortBy: ({ id }) => id,
-    cell: ({ key, pool, id, address }) => (
+    sortBy: ({ name }) => name,
+    cell: ({ key, name, pool, id, address }) => (
       <>
         <button type="button" class="link" title={key} onClick={() => setParameters({ backend: key })}>
           <Swatch pool={pool} backend={id} />
-          <span>{id}</span>
+          <span>{name}</span>
         </button>
-        <Detail text={address} />
+        {name === id && <Detail text={address} />}
       </>
     ),
   },
@@ -71,7 +71,7 @@ function trafficColumns(traffic: TrafficIndex, isOperator: boolean): Column<Back
     const usage = traffic.backend(row.pool, row.id);
     return usage === undefined || sharedOf(row) === 0 ? usage : { ...usage, queued: usage.queued + sharedOf(row) };
   };
-  const columns = linkedUsageColumns(usageOf, isOperator ? ({ pool, id }) => ({ pool, backend: id }) : null);
+  const columns = linkedUsageColumns(usageOf, isOperator ? ({ pool, name }) => ({ pool, backend: name }) : null);
   return columns.map((column) => {
     if (column.id !== 'queued') return column;
     const cell = (row: BackendRow) => (

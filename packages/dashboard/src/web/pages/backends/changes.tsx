@@ -39,11 +39,11 @@ async function write(
   const body = { [setting]: value };
   if (expected !== undefined && before[setting] !== expected)
     throw new Error(
-      `Nothing was undone, because the ${setting} of ${row.key} has since been changed to ${before[setting]}`,
+      `Nothing was undone, because the ${setting} of ${row.fullName} has since been changed to ${before[setting]}`,
     );
   if (!mayBeLast && current.availableCount === 1 && isAvailable(before) && !isAvailable({ ...before, ...body }))
     throw new Error(
-      `Nothing was changed, because ${row.key} is now the last available backend of its pool. To take it out of service anyway, change it in the table`,
+      `Nothing was changed, because ${row.fullName} is now the last available backend of its pool. To take it out of service anyway, change it in the table`,
     );
   await request('PATCH /v1/pools/:pool/backends/:name', { params: { pool: row.pool, name: row.id }, body });
   return before;
@@ -86,9 +86,9 @@ async function confirmRemoval(
 
 /** Resolves to true if the weight was changed. */
 export async function setWeight(row: BackendRow, pool: PoolRow, weight: number): Promise<boolean> {
-  const { key } = row;
+  const { fullName } = row;
   const removal = {
-    title: `Stop sending requests to ${key}?`,
+    title: `Stop sending requests to ${fullName}?`,
     effect: 'With weight 0, it will receive no new requests.',
     action: 'Set weight 0',
   };
@@ -97,9 +97,9 @@ export async function setWeight(row: BackendRow, pool: PoolRow, weight: number):
   if (consent === null) return false;
   return perform({
     run: () => write(row, pool, { setting: 'weight', value: weight, ...consent }),
-    done: (before) => `${key}: weight ${before.weight} → ${weight}.`,
+    done: (before) => `${fullName}: weight ${before.weight} → ${weight}.`,
     undo: (before) => write(row, pool, { setting: 'weight', value: before.weight, expected: weight }),
-    undone: (before) => `${key} has weight ${before.weight} again.`,
+    undone: (before) => `${fullName} has weight ${before.weight} again.`,
   });
 }
 
@@ -111,15 +111,15 @@ const STATE_TEXTS: Readonly<Record<BackendState, string>> = {
 
 /** Resolves to true if the state was changed. */
 export async function setState(row: BackendRow, pool: PoolRow, state: BackendState): Promise<boolean> {
-  const { key } = row;
+  const { fullName } = row;
   const removals = {
     draining: {
-      title: `Drain ${key}?`,
+      title: `Drain ${fullName}?`,
       effect: 'It will only receive requests from existing sticky sessions.',
       action: 'Drain',
     },
     maintenance: {
-      title: `Put ${key} into maintenance?`,
+      title: `Put ${fullName} into maintenance?`,
       effect: 'It will receive no requests. Its sticky sessions will move to other backends.',
       action: 'Start maintenance',
     },
@@ -128,8 +128,8 @@ export async function setState(row: BackendRow, pool: PoolRow, state: BackendSta
   if (consent === null) return false;
   return perform({
     run: () => write(row, pool, { setting: 'state', value: state, ...consent }),
-    done: `${key} is ${STATE_TEXTS[state]}.`,
+    done: `${fullName} is ${STATE_TEXTS[state]}.`,
     undo: (before) => write(row, pool, { setting: 'state', value: before.state, expected: state }),
-    undone: (before) => `${key} is ${STATE_TEXTS[before.state]} again.`,
+    undone: (before) => `${fullName} is ${STATE_TEXTS[before.state]} again.`,
   });
 }

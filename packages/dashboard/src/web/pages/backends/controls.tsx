@@ -61,7 +61,7 @@ export function WeightField({ row, pool }: Props) {
       type="number"
       min={0}
       max={WEIGHT_MAX}
-      aria-label={`Weight of ${row.key}`}
+      aria-label={`Weight of ${row.fullName}`}
       value={draft ?? `${weight}`}
       onInput={({ currentTarget }) => setDraft(currentTarget.value)}
       onKeyDown={onKeyDown}
@@ -74,7 +74,7 @@ export function StateField({ row, pool }: Props) {
   const [state, submit] = useChange(row.state, (value) => setState(row, pool, value));
   return (
     <select
-      aria-label={`State of ${row.key}`}
+      aria-label={`State of ${row.fullName}`}
       value={state}
       onChange={({ currentTarget }) => void submit(STATES[currentTarget.selectedIndex] ?? state)}
     >

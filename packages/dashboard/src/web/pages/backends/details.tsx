@@ -127,14 +127,14 @@ function Content({ row }: { row: BackendRow }) {
       <p class="bar backends-links">
         <a href={href('', { backend: key })}>Charts</a>
         <a href={href('map', { pool })}>Map</a>
-        {isOperator && <a href={href('failures', { pool, backend })}>Failed requests</a>}
+        {isOperator && <a href={href('failures', { pool, backend: row.name })}>Failed requests</a>}
       </p>
     </>
   );
 }
 
 export const BackendDetails = ({ name, row }: { name: string; row: BackendRow | undefined }) => (
-  <Dialog title={name} onClose={() => setParameters({ backend: '' })}>
+  <Dialog title={row?.fullName ?? name} onClose={() => setParameters({ backend: '' })}>
     {row === undefined ? <p>This backend does not exist. It may have been removed.</p> : <Content row={row} />}
   </Dialog>
 );

@@ -22,7 +22,9 @@ function useSelection(pools: readonly PoolRow[]) {
     const backends = candidates
       .flatMap((pool) => pool.backends)
       .filter(
-        (row) => (selection?.includes(row) ?? true) && matches(`${row.key} ${row.address} ${ownerText(row.owner)}`),
+        (row) =>
+          (selection?.includes(row) ?? true) &&
+          matches(`${row.key} ${row.pool}/${row.address} ${ownerText(row.owner)}`),
       );
     const names = new Set(backends.map(({ pool }) => pool));
     // A pool without backends is as useless as one whose backends are down, so `show=down` lists it.

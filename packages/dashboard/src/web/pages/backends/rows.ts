@@ -7,11 +7,15 @@ import type {
   TopologyBackend,
   TopologyPool,
 } from '@flotilla/shared/api';
+import { nameOf } from '../../cluster/backend-names.ts';
 import { backendKey, isDown, isInService, type State } from '../../cluster/health.ts';
 import { abbreviated, count, figure } from '../../ui/format.ts';
 
 export interface BackendRow extends Omit<TopologyBackend, 'owner'> {
   readonly key: string;
+  /** The name that users see, without the pool and with it. */
+  readonly name: string;
+  readonly fullName: string;
   readonly pool: string;
   readonly owner: ResourceOwner | undefined;
   /** Undefined if the backend was added after the last poll. */
@@ -42,7 +46,19 @@ export function poolRows(
     const backends = pool.backends.map(({ id, address, weight, state, owner = pool.owner }) => {
       const key = backendKey(pool.name, id);
       const observed = { health: healthByKey.get(key), condition: conditions.get(key) };
-      return { key, pool: pool.name, id, address, weight, state, owner, ...observed };
+      const name = nameOf({ id, address });
+      return {
+        key,
+        name,
+        fullName: backendKey(pool.name, name),
+        pool: pool.name,
+        id,
+        address,
+        weight,
+        state,
+        owner,
+        ...observed,
+      };
     });
     return { ...pool, backends, availableCount: backends.filter(isAvailable).length };
   });
@@ -121,7 +137,7 @@ export interface Impact {
 /** Describes what happens to the new requests of a pool without one of its backends. */
 export function impactOfRemoval({ name, backends }: PoolRow, id: string, failOpen: boolean): Impact {
   const others = backends.filter((row) => row.id !== id && isInService(row));
-  const up = others.filter(isAvailable).map((row) => row.id);
+  const up = others.filter(isAvailable).map((row) => row.name);
   if (up.length > 0)
     return { isLast: false, text: `${count(up.length, 'backend remains', 'backends remain')}: ${abbreviated(up)}.` };
   const result =

@@ -1,6 +1,7 @@
 /** A list of events, which combines changes made by users with changes in the health of the cluster. */
 import type { ClusterEvent } from '@flotilla/shared/api';
 import { useMemo } from 'preact/hooks';
+import { withBackendNames } from '../../cluster/backend-names.ts';
 import { hasRole, useCluster } from '../../cluster/state.ts';
 import { href } from '../../shell/location.ts';
 import { Sign, Time } from '../../ui/labels.tsx';
@@ -14,9 +15,9 @@ function EventItem({ event, canUndo }: { event: EventRow; canUndo: boolean }) {
       <Time ms={event.timeMs} />
       <Sign tone={event.tone} />
       <span class="events-text">
-        <bdi>{text}</bdi>{' '}
+        <bdi>{withBackendNames(text)}</bdi>{' '}
         <small>
-          <bdi>{details}</bdi>
+          <bdi>{withBackendNames(details)}</bdi>
           {details !== '' && author !== '' && '; '}
           {author !== '' && <bdi>by {author}</bdi>}
         </small>

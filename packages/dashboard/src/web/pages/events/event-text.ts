@@ -1,5 +1,6 @@
 /** Turns the terse summaries of events into sentences, and decides which events are good or bad news. */
 import type { ClusterEvent } from '@flotilla/shared/api';
+import { withBackendNames } from '../../cluster/backend-names.ts';
 import { duration } from '../../ui/format.ts';
 import type { Tone } from '../../ui/labels.tsx';
 
@@ -42,7 +43,7 @@ export function eventParts({ kind, target, summary }: Described): [text: string,
 
 export function eventText(event: Described): string {
   const [text, details] = eventParts(event);
-  return details === '' ? text : `${text}: ${details}`;
+  return withBackendNames(details === '' ? text : `${text}: ${details}`);
 }
 
 /** Returns the author of an event, or '' if the change was automatic or anonymous. */

@@ -3,6 +3,7 @@ import type { ClusterEvent } from '@flotilla/shared/api';
 import { useMemo } from 'preact/hooks';
 import { LOCAL } from '../../api/client.ts';
 import { usePoll } from '../../api/poll.ts';
+import { withBackendNames } from '../../cluster/backend-names.ts';
 import { href, parameter, setParameters } from '../../shell/location.ts';
 import { count, figure } from '../../ui/format.ts';
 import { Empty, LoadState, matcher, PageHeader, SearchField } from '../../ui/page.tsx';
@@ -52,7 +53,9 @@ export function EventsPage() {
   }, [log.data, journal.data, hasOnlyProblems]);
   const events = useMemo(() => {
     const matches = matcher(search);
-    return rows?.filter(({ text, details, target, author }) => matches(`${text}: ${details} ${target} ${author}`));
+    return rows?.filter(({ text, details, target, author }) =>
+      matches(`${withBackendNames(`${text}: ${details}`)} ${target} ${author}`),
+    );
   }, [rows, search]);
   const showsAll = parameter('all') !== '';
   const shown = useMemo(() => (showsAll ? events : events?.slice(0, EVENTS_SHOWN_COUNT)), [events, showsAll]);

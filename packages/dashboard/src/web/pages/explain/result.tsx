@@ -1,5 +1,6 @@
 /** Shows an explanation: how the request reaches a node, its route and filters, and the backends that it can get. */
 import type { BackendCandidate, PoolExplanation, SiteChoice, SiteTargetStatus } from '@flotilla/shared/api';
+import { backendName } from '../../cluster/backend-names.ts';
 import { Swatch } from '../../cluster/colors.tsx';
 import { TARGET_COLUMNS } from '../../cluster/site-columns.tsx';
 import { type TrafficIndex, useTraffic } from '../../cluster/traffic.tsx';
@@ -31,7 +32,7 @@ function Pool({ explanation, traffic }: { explanation: PoolExplanation; traffic:
       cell: ({ backend }) => (
         <>
           <Swatch pool={pool} backend={backend} />
-          <strong>{backend}</strong>
+          <strong>{backendName(pool, backend)}</strong>
           {backend === choice && ' ← selected'}
         </>
       ),
@@ -51,7 +52,7 @@ function Pool({ explanation, traffic }: { explanation: PoolExplanation; traffic:
   ];
   return (
     <section>
-      <h2>{`${poolTitle(explanation)}: ${choice ?? 'no fixed backend'}`}</h2>
+      <h2>{`${poolTitle(explanation)}: ${choice === null ? 'no fixed backend' : backendName(pool, choice)}`}</h2>
       <p class="hint">
         {why}
         {key !== '' && <bdi>. Key: {key}</bdi>}

@@ -1,5 +1,6 @@
 /** Puts an explanation into words, for the Explain page and the map. */
 import type { Explanation, PoolExplanation, SiteChoice } from '@flotilla/shared/api';
+import { backendName } from '../../cluster/backend-names.ts';
 import { figure, listed, percent } from '../../ui/format.ts';
 import type { Tone } from '../../ui/labels.tsx';
 
@@ -77,5 +78,5 @@ export const poolTitle = ({ pool, splitRatio }: PoolExplanation): string =>
 
 export function poolSentence(pool: PoolExplanation): string {
   const why = pool.why.replace(/, with these shares( at equal load)?/, '');
-  return `${poolTitle(pool)}: ${pool.choice === null ? why : `backend ${pool.choice}, ${why}`}.`;
+  return `${poolTitle(pool)}: ${pool.choice === null ? why : `backend ${backendName(pool.pool, pool.choice)}, ${why}`}.`;
 }

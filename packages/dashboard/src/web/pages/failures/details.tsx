@@ -2,6 +2,7 @@
 import type { AccessRecord, FailedRequest } from '@flotilla/shared/api';
 import { cacheEventText } from '@flotilla/shared/cache';
 import type { ComponentChildren } from 'preact';
+import { backendName } from '../../cluster/backend-names.ts';
 import { backendKey } from '../../cluster/health.ts';
 import { href } from '../../shell/location.ts';
 import { count, latency } from '../../ui/format.ts';
@@ -106,7 +107,7 @@ export function Details({ failure: { node, time, access } }: { failure: FailedRe
         )}
         {backend !== '' && (
           <Fact name="Backend">
-            <a href={href('backends', { pool, backend: backendKey(pool, backend) })}>{backend}</a>
+            <a href={href('backends', { pool, backend: backendKey(pool, backend) })}>{backendName(pool, backend)}</a>
           </Fact>
         )}
         {access.method !== undefined && <Fact name="Retries">{attempts === 0 ? 'None' : attempts}</Fact>}

@@ -1,5 +1,6 @@
 /** The table of failed requests. */
 import type { FailedRequest } from '@flotilla/shared/api';
+import { backendName } from '../../cluster/backend-names.ts';
 import { Swatch } from '../../cluster/colors.tsx';
 import { latency } from '../../ui/format.ts';
 import { Time } from '../../ui/labels.tsx';
@@ -43,7 +44,7 @@ const COLUMNS: readonly Column<Row>[] = [
         <>
           <Swatch pool={pool} backend={backend} />
           <span class="quiet">{pool}/</span>
-          {backend}
+          {backendName(pool, backend)}
         </>
       ),
   },

@@ -1,4 +1,5 @@
 /** Turns what the user has typed or pasted into a query for `GET /v1/failures`. */
+import { generatedId } from '../../cluster/backend-names.ts';
 
 export const FILTERS = [
   { name: 'host', label: 'Host' },
@@ -45,10 +46,13 @@ export interface Search {
 export function searchOf(read: (name: string) => string): Search {
   const status = read('status').trim();
   const isStatusInvalid = status !== '' && !/^[5-9]\d\d$/.test(status);
+  const backend = read('backend').trim();
   const values = {
     ...Object.fromEntries(FILTERS.map(({ name }) => [name, read(name).trim()])),
     ...Object.fromEntries(TIME_FILTERS.map(({ name }) => [name, isoTimeOf(read(name))])),
     ...(isStatusInvalid && { status: '' }),
+    // The list shows addresses, but the API compares IDs.
+    ...(backend.includes(':') && { backend: generatedId(backend) }),
     requestId: requestIdOf(read('requestId')),
   };
   const given = Object.entries(values).filter(([, value]) => value !== '');

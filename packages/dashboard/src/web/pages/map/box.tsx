@@ -69,7 +69,8 @@ function Lines({ box, marks }: Pick<BoxProps, 'box' | 'marks'>) {
   );
   const mark = marks?.backends.get(box.id);
   const isTall = column !== 'route' && column !== 'backend';
-  const showsStatus = status !== '' && (column === 'route' ? hasProblem : status !== 'up' && status !== 'unknown');
+  const isUsual = status === 'up' || status === 'unknown';
+  const showsStatus = status !== '' && (column === 'route' ? hasProblem : !isUsual || note === '');
   return (
     <>
       <span class="map-line">
@@ -82,7 +83,7 @@ function Lines({ box, marks }: Pick<BoxProps, 'box' | 'marks'>) {
         {isTall ? column !== 'address' && errors : traffic}
       </span>
       <span class="map-line map-second">
-        {subject?.kind === 'backend' && <Swatch pool={subject.pool.name} backend={title} />}
+        {subject?.kind === 'backend' && <Swatch pool={subject.pool.name} backend={subject.backend.id} />}
         {type === 'group' && showsStatus && <span class="map-figure">{note}, </span>}
         {!isTall && showsStatus ? state : <bdi class="map-text">{note} </bdi>}
         {!isTall && errors}

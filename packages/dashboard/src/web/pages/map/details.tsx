@@ -115,9 +115,9 @@ function contentOf({ subject, title, inputs, outputs }: Part, context: Context):
     }
     case 'backend': {
       const pool = subject.pool.name;
-      const { address, weight } = subject.backend;
-      const reason = health.find((item) => item.pool === pool && item.backend === title)?.reason;
-      const parameters = { backend: backendKey(pool, title) };
+      const { id, address, weight } = subject.backend;
+      const reason = health.find((item) => item.pool === pool && item.backend === id)?.reason;
+      const parameters = { backend: backendKey(pool, id) };
       const links = { Backends: href('backends', parameters), Charts: href('', parameters) };
       return {
         facts: { Reason: reason, Address: address, Pool: pool, Weight: figure(weight) },

@@ -9,6 +9,7 @@ import type {
   TopologyPool,
   TopologyRoute,
 } from '@flotilla/shared/api';
+import { nameOf } from '../../cluster/backend-names.ts';
 import { ALL_REQUESTS, responseText } from '../../cluster/route-text.ts';
 import { backendKey } from '../../cluster/health.ts';
 
@@ -138,7 +139,8 @@ export function buildGraph({ listeners, pools }: Topology, steering = NO_STEERIN
     const note = routes.length === 0 ? 'no route' : pool.algorithm;
     const parent = graph.add({ id: poolId(name), title: name, note, owner }, { kind: 'pool', pool }, routes);
     for (const backend of pool.backends) {
-      const description = { id: backendId(name, backend.id), title: backend.id, note: backend.address };
+      const title = nameOf(backend);
+      const description = { id: backendId(name, backend.id), title, note: title === backend.id ? backend.address : '' };
       graph.add({ ...description, owner: backend.owner ?? owner }, { kind: 'backend', pool, backend }, [parent]);
     }
   }

@@ -22,7 +22,7 @@ function searchText({ subject, title, note, owner }: Part): string {
     case 'pool':
       return `${title} ${source}`;
     case 'backend':
-      return `${title} ${note} ${owner === undefined ? '' : source}`;
+      return `${subject.backend.id} ${subject.backend.address} ${owner === undefined ? '' : source}`;
   }
 }
 

@@ -137,7 +137,7 @@ export function readAll(graph: Graph, facts: Facts): Readings {
     const { subject, title } = part;
     switch (subject.kind) {
       case 'backend': {
-        const usage = traffic.backend(subject.pool.name, title);
+        const usage = traffic.backend(subject.pool.name, subject.backend.id);
         const { tone, word } = backendState(healthOf(part), usage?.condition);
         return withUsage(tone, word, usage);
       }

@@ -2,6 +2,7 @@
 import { useMemo, useRef, useState } from 'preact/hooks';
 import { LOCAL } from '../../api/client.ts';
 import { usePoll } from '../../api/poll.ts';
+import { withBackendNames } from '../../cluster/backend-names.ts';
 import { backendColor, colorOf } from '../../cluster/colors.tsx';
 import { parameter, setParameters } from '../../shell/location.ts';
 import { Dialog } from '../../ui/dialog.tsx';
@@ -78,7 +79,7 @@ function ScopeButton() {
   if (selected === '') return null;
   return (
     <button type="button" class="chart-scope" title="Show the whole cluster" onClick={clear}>
-      {selected} ✕
+      {withBackendNames(selected)} ✕
     </button>
   );
 }

@@ -1,4 +1,5 @@
 /** Defines the charts, and selects the lines that each of them draws. */
+import { withBackendNames } from '../../cluster/backend-names.ts';
 import { figure, latency, percent } from '../../ui/format.ts';
 import { type Figure, type Line, OTHERS, type Values } from './history.ts';
 
@@ -64,7 +65,13 @@ export function styled(lines: readonly Line[], group: Group, colorOf: (key: stri
     const color = colors[index] ?? NEUTRAL;
     const repeat = colors.slice(0, index).filter((other) => other === color).length;
     const isSum = line.key === OTHERS;
-    return { ...line, color, repeat, label: isSum ? `other ${group}` : line.key, group: isSum ? null : group };
+    return {
+      ...line,
+      color,
+      repeat,
+      label: isSum ? `other ${group}` : withBackendNames(line.key),
+      group: isSum ? null : group,
+    };
   });
 }
 

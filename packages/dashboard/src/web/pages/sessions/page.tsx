@@ -3,6 +3,7 @@ import type { StickySession } from '@flotilla/shared/api';
 import { useMemo, useState } from 'preact/hooks';
 import { LOCAL } from '../../api/client.ts';
 import { usePoll } from '../../api/poll.ts';
+import { backendName } from '../../cluster/backend-names.ts';
 import { Swatch } from '../../cluster/colors.tsx';
 import { backendKey } from '../../cluster/health.ts';
 import { useRole } from '../../cluster/state.ts';
@@ -39,7 +40,7 @@ const COLUMNS: readonly Column<StickySession>[] = [
     cell: ({ pool, backend }) => (
       <a href={href('backends', { pool, backend: backendKey(pool, backend) })}>
         <Swatch pool={pool} backend={backend} />
-        {backend}
+        {backendName(pool, backend)}
       </a>
     ),
   },

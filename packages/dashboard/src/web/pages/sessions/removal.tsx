@@ -1,6 +1,7 @@
 /** Removes sticky sessions, after a warning about the consequences. */
 import type { StickySession } from '@flotilla/shared/api';
 import { request } from '../../api/client.ts';
+import { backendName } from '../../cluster/backend-names.ts';
 import { confirm } from '../../ui/dialog.tsx';
 import { perform } from '../../ui/notifications.tsx';
 
@@ -9,8 +10,8 @@ export async function removeSession({ pool, key, backend }: StickySession): Prom
   const body = (
     <>
       <p>
-        The next request of <bdi class="sessions-key">{key}</bdi> may go to a backend other than {backend}. The client
-        would lose any state stored only there, such as a shopping cart.
+        The next request of <bdi class="sessions-key">{key}</bdi> may go to a backend other than{' '}
+        {backendName(pool, backend)}. The client would lose any state stored only there, such as a shopping cart.
       </p>
       <p>This cannot be undone.</p>
     </>
