@@ -4,7 +4,7 @@ import { LOCAL } from '../../api/client.ts';
 import { usePoll } from '../../api/poll.ts';
 import { withBackendNames } from '../../cluster/backend-names.ts';
 import { backendColor, colorOf } from '../../cluster/colors.tsx';
-import { parameter, setParameters } from '../../shell/location.ts';
+import { href, parameter, setParameters } from '../../shell/location.ts';
 import { Dialog } from '../../ui/dialog.tsx';
 import { clock } from '../../ui/format.ts';
 import { Notice } from '../../ui/page.tsx';
@@ -150,6 +150,10 @@ function LoadedCharts({ history, problem }: { history: History; problem: string 
           />
         ))}
       </div>
+      <p class="hint chart-marks-hint">
+        A circle below a chart marks an <a href={href('events')}>event</a>, such as a change or a backend that went
+        down. A number counts several events. Point at a circle to read them.
+      </p>
       {parameter('table') === '' ? (
         <Legend view={view} figure={legendFigure} />
       ) : (
