@@ -21,7 +21,8 @@ const { values } = parseArgs({
     out: { type: 'string', default: '.test-results/screenshots' },
     pages: {
       type: 'string',
-      default: 'overview,map,routes,backends,certificates,limits,sessions,failures,busiest,explain,events,nodes,config',
+      default:
+        'overview,apps,map,routes,backends,certificates,limits,sessions,failures,busiest,explain,events,nodes,config',
     },
     states: { type: 'string', default: 'empty,healthy,strained,failing,no-quorum' },
     looks: { type: 'string', default: Object.keys(LOOKS).join() },

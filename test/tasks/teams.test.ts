@@ -147,7 +147,7 @@ it.skipIf(!hasBrowser)('opens each page that the dashboard offers without an err
   await page.goto(`http://${dashboard.node.api}/`);
   await page.getByText('shop.test').first().waitFor();
   const links = await page.getByRole('navigation', { name: 'Pages' }).getByRole('link').all();
-  expect(links).toHaveLength(7);
+  expect(links).toHaveLength(8);
   for (const link of links) {
     await link.click();
     await page.waitForResponse(/v1\/status/);

@@ -53,7 +53,7 @@ it.runIf(hasBrowser)('opens every page with the keyboard, and moves the focus to
 
   const links = page.getByRole('navigation', { name: 'Pages' }).getByRole('link');
   const titles = await links.allTextContents();
-  expect(titles).toHaveLength(13);
+  expect(titles).toHaveLength(14);
   for (const [index, title] of titles.slice(1).entries()) {
     await links.nth(index).focus();
     await page.keyboard.press('Tab');

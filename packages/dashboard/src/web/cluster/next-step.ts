@@ -7,7 +7,7 @@ const PAGES: Readonly<Record<string, string>> = {
   top: 'busiest',
   certs: 'certificates',
   providers: 'routes',
-  apps: 'routes',
+  apps: 'apps',
   sessions: 'sessions',
   blocks: 'limits',
   guards: 'config',
@@ -17,11 +17,15 @@ const PAGES: Readonly<Record<string, string>> = {
   sites: '',
 };
 
-export function nextPage({ code, subject, next }: Pick<Problem, 'code' | 'subject' | 'next'>): Link {
-  const [, command = '', option, value] = next.split(' ');
+/** Returns the pool that a problem is about, if any. */
+export const poolOf = ({ code, subject }: Pick<Problem, 'code' | 'subject'>): string | undefined =>
+  /^(pool|backend|discovery|deployment)-/.test(code) ? subject.split('/')[0] : undefined;
+
+export function nextPage(problem: Pick<Problem, 'code' | 'subject' | 'next'>): Link {
+  const [, command = '', option, value] = problem.next.split(' ');
   if (command === 'failures') return ['failures', option === undefined ? {} : { [option.slice(2)]: value }];
   const page = PAGES[command];
   if (page !== undefined) return [page];
-  if (/^(pool|backend|discovery|deployment)-/.test(code)) return ['backends', { pool: subject.split('/')[0] }];
-  return ['nodes'];
+  const pool = poolOf(problem);
+  return pool === undefined ? ['nodes'] : ['backends', { pool }];
 }

@@ -90,8 +90,8 @@ function StateBanner({ cluster, error, isUnreachable }: Loaded) {
 function CurrentPage() {
   const cluster = useCluster();
   const [error] = useErrorBoundary((thrown) => reportError(thrown));
-  // The overview has the figures of the whole cluster, so a token for apps starts with their map.
-  const wanted = pageName.value === '' && cluster.apps !== undefined ? 'map' : pageName.value;
+  // The overview has the figures of the whole cluster, so a token for apps starts with their list.
+  const wanted = pageName.value === '' && cluster.apps !== undefined ? 'apps' : pageName.value;
   const page = PAGES.find(({ name }) => name === wanted);
   if (page === undefined)
     return (

@@ -2,6 +2,7 @@
 import type { FunctionComponent } from 'preact';
 import { isDown } from '../cluster/health.ts';
 import { type ClusterState, hasRole, type Role } from '../cluster/state.ts';
+import { AppsPage } from '../pages/apps/page.tsx';
 import { BackendsPage } from '../pages/backends/page.tsx';
 import { BusiestPage } from '../pages/busiest/page.tsx';
 import { CertificatesPage } from '../pages/certificates/page.tsx';
@@ -33,6 +34,7 @@ export interface Page {
 
 export const PAGES: readonly Page[] = [
   { name: '', title: 'Overview', component: OverviewPage },
+  { name: 'apps', title: 'Apps', component: AppsPage, isForApps: true },
   { name: 'map', title: 'Map', component: MapPage, isForApps: true },
   { name: 'routes', title: 'Routes', component: RoutesPage, isForApps: true, group: 'Traffic' },
   {

@@ -1,0 +1,61 @@
+/** Joins each app with its certificates and its problems. */
+import type { AppSummary, CertificateStatus } from '@flotilla/shared/api';
+import type { Problem } from '@flotilla/shared/problems';
+import type { State } from '../../cluster/health.ts';
+import { poolOf } from '../../cluster/next-step.ts';
+import { figure } from '../../ui/format.ts';
+import { problemsFirst } from '../backends/rows.ts';
+import { type Row as CertificateRow, rowsOf } from '../certificates/rows.ts';
+import { allNames } from '../certificates/search.ts';
+
+export interface AppRow extends AppSummary {
+  readonly state: State;
+  /** The one that needs attention first. */
+  readonly certificate: CertificateRow | undefined;
+  /** Worst first. */
+  readonly problems: readonly Problem[];
+}
+
+const HOST_CODES = ['site-failing', 'clients-giving-up', 'host-taken', 'certificate-wrong'];
+
+/** The code determines what the subject is, because a pool can have the name of a node or of a certificate. */
+function concerns(problem: Problem, app: AppSummary, certificates: readonly string[]): boolean {
+  const { code, subject } = problem;
+  if (HOST_CODES.includes(code)) return app.hosts.some(({ host }) => host === subject);
+  if (code.startsWith('certificate-')) return certificates.includes(subject);
+  if (code === 'listener-failing') return subject === app.listener;
+  return app.pools.includes(poolOf(problem) ?? '');
+}
+
+function stateOf({ isInMaintenance, pools, backends: { up, total } }: AppSummary, problems: readonly Problem[]): State {
+  if (isInMaintenance) return { tone: 'quiet', word: 'maintenance' };
+  // Backends can pass their checks while requests fail.
+  if (problems.some(({ code }) => code === 'site-failing')) return { tone: 'bad', word: 'clients fail' };
+  if (total === 0) return { tone: pools.length === 0 ? 'quiet' : 'bad', word: 'no backends' };
+  return { tone: up === 0 ? 'bad' : up < total ? 'warn' : 'good', word: `${figure(up)} of ${figure(total)} up` };
+}
+
+export const httpsHosts = ({ hosts }: AppSummary): string[] =>
+  hosts.filter(({ url }) => url?.startsWith('https:')).map(({ host }) => host);
+
+/** Returns the apps with problems first. */
+export function appRows(
+  apps: readonly AppSummary[],
+  certificates: readonly CertificateStatus[],
+  allProblems: readonly Problem[],
+): AppRow[] {
+  const used = rowsOf(certificates, Date.now()).filter(({ certificate }) => certificate.usedBy.length > 0);
+  const byName = new Map(used.map((row) => [row.certificate.name, row]));
+  const byHost = new Map(used.flatMap((row) => allNames(row.certificate).map((host) => [host, row] as const)));
+  const rows = apps.map((app) => {
+    // An app lists only the certificates that it owns, but a shared one can serve its hosts too.
+    const serving = httpsHosts(app).flatMap(
+      (host) => byHost.get(host) ?? byHost.get(host.replace(/^[^.]+/, '*')) ?? [],
+    );
+    const names = [...app.certificates, ...serving.map(({ certificate }) => certificate.name)];
+    const [certificate] = names.flatMap((name) => byName.get(name) ?? []).sort((a, b) => a.rank - b.rank);
+    const problems = allProblems.filter((problem) => concerns(problem, app, names));
+    return { ...app, state: stateOf(app, problems), certificate, problems };
+  });
+  return problemsFirst(rows, ({ problems }) => problems.length > 0);
+}
