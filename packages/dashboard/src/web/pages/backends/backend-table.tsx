@@ -1,18 +1,16 @@
 /** The table of backends. */
 import { useMemo } from 'preact/hooks';
 import { Swatch } from '../../cluster/colors.tsx';
-import { backendState } from '../../cluster/health.ts';
+import { backendState, severityRank } from '../../cluster/health.ts';
 import { useRole } from '../../cluster/state.ts';
 import type { TrafficIndex } from '../../cluster/traffic.tsx';
 import { href, setParameters } from '../../shell/location.ts';
 import { figure, percent } from '../../ui/format.ts';
-import { Badge, Owner, type Tone } from '../../ui/labels.tsx';
+import { Badge, Owner } from '../../ui/labels.tsx';
 import type { Column } from '../../ui/table.tsx';
 import { StateField, WeightField } from './controls.tsx';
 import { Detail, linkedUsageColumns, MainTable } from './parts.tsx';
 import { type BackendRow, healthReason, isAvailable, isFailing, type PoolRow, sharedQueues } from './rows.ts';
-
-const TONE_ORDER: readonly Tone[] = ['bad', 'warn', 'quiet', 'good'];
 
 const IDENTITY_COLUMNS: readonly Column<BackendRow>[] = [
   {
@@ -47,7 +45,7 @@ const IDENTITY_COLUMNS: readonly Column<BackendRow>[] = [
     id: 'health',
     title: 'Health',
     help: 'A majority of the nodes decides whether a backend is up',
-    sortBy: ({ health, condition }) => TONE_ORDER.indexOf(backendState(health, condition).tone),
+    sortBy: ({ health, condition }) => severityRank(backendState(health, condition)),
     cell: (row) => {
       const { tone, word } = backendState(row.health, row.condition);
       return (

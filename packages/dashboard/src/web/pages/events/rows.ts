@@ -1,5 +1,6 @@
 /** Merges the recent entries of the log with the journal of the past week, which `flotilla events` shows. */
 import type { ClusterEvent, JournalEntry } from '@flotilla/shared/api';
+import { SEVERITY_TONES } from '../../cluster/summary.ts';
 import { duration } from '../../ui/format.ts';
 import type { Tone } from '../../ui/labels.tsx';
 import { eventAuthor, eventParts, eventTone } from './event-text.ts';
@@ -18,12 +19,7 @@ export interface EventRow {
   readonly previousRevision?: number | null | undefined;
 }
 
-const TONES: Readonly<Record<JournalEntry['severity'], Tone>> = {
-  critical: 'bad',
-  warning: 'warn',
-  planned: 'quiet',
-  info: 'quiet',
-};
+const TONES: Readonly<Record<JournalEntry['severity'], Tone>> = { ...SEVERITY_TONES, info: 'quiet' };
 
 /** `events` must have the newest first, as the result has. */
 export function eventRows(events: readonly ClusterEvent[], journal: readonly JournalEntry[] = []): EventRow[] {
