@@ -137,7 +137,9 @@ async function obtainAndRenew(): Promise<void> {
   expect(await servedEverywhere('any.acme.test')).toBe(await servedEverywhere('acme.test'));
 
   const { revision } = await node.status();
-  expect((await run('certs', 'renew', 'first')).stdout).toContain('the next attempt is at');
+  expect((await run('certs', 'renew', 'first.acme.test')).stdout).toContain(
+    'certificate first: the next attempt is at',
+  );
   await servedEverywhere('first.acme.test', first);
   expect((await node.status()).revision).toBe(revision);
   const backup = await node.call('GET', '/v1/backup?secrets=true');
@@ -220,6 +222,7 @@ it('waits for the new CA of an app, orders its certificate again for a rollback,
     agent: false,
   });
   expect(headers.location).toBe(`https://${host}:8081/`);
+  expect((await run('certs', 'list', 'app')).stdout).toMatch(/^NAME .*\n\S+ +app.acme.test .*\n$/);
   expect((await run('delete', 'app', 'app')).code).toBe(0);
 });
 

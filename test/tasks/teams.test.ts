@@ -98,6 +98,9 @@ it.skipIf(!hasBrowser)('sees its own failures, traces and problems, and nothing 
   await waitFor('the failure', async () => (await succeed('shop', 'failures')).includes('/fail'));
   await waitFor('the problem', async () => (await run('rival', 'problems')).stdout.includes('rival-dead'));
   expect(await succeed('rival', 'failures')).toContain('/broken');
+  expect(await succeed('shop', 'failures --app shop.test')).toContain('/fail');
+  expect(await succeed('shop', 'status shop.test')).toContain(addressOf(0));
+  expect((await run('shop', 'failures --app rival')).stderr).toContain('no app has the name or host rival');
   const call = apiOf(`http://${dashboard.cluster.nodes[1]!.api}`, { authorization: `Bearer ${tokens['shop']}` });
   const [{ id }] = (await call('GET', '/v1/traces')).body.items;
   expect((await call('GET', `/v1/traces/${id}`)).body).toMatchObject({

@@ -35,6 +35,8 @@ it("points to the command's help after a usage error", async () => {
     [['weight', 'api'], './flotilla weight --help'],
     [['members', 'remove'], './flotilla members remove --help'],
     [['nonsense'], './flotilla --help'],
+    [['remove', 'shop'], './flotilla delete app shop'],
+    [['remove', 'app', 'shop'], './flotilla delete app shop'],
   ] as const) {
     const program = buildProgram();
     let stderr = '';
@@ -67,7 +69,8 @@ it.each(['--help', '-h', 'help', ''])('fits the help for "%s" on 45 lines of 80 
   expect(help.split('\n').filter(({ length }) => length > 80)).toEqual([]);
   expect(help).toContain('flotilla help --all');
   const listed = listedCommands(help);
-  expect(listed).toHaveLength(20);
+  expect(listed).toHaveLength(21);
+  expect(listed).toContain('delete');
   expect(listed[0]).toBe('apply');
   expect(buildProgram().commands.map((command) => command.name())).toEqual(expect.arrayContaining(listed));
 });

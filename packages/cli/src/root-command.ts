@@ -1,12 +1,20 @@
 /** Builds the root command and applies the help and error handling that all commands share. */
 import { Command, type ParseOptionsResult } from 'commander';
 import { VERSION } from '@flotilla/node';
+import { oneLine } from '@flotilla/shared';
 import { setRunningCommand } from './api-terms.ts';
 import { examples, FLOTILLA } from './invocation.ts';
 
 class Program extends Command {
   /** Commander would read the `--all` of `help --all` as the name of an unknown command, and fail. */
   override parseOptions(args: string[]): ParseOptionsResult {
+    // By spelling, the closest command is `recover`, which is for a cluster that has lost its quorum.
+    if (args[0] === 'remove' || args[0] === 'rm') {
+      const name = oneLine(args[args[1] === 'app' ? 2 : 1] ?? 'NAME');
+      this.error(`error: unknown command '${args[0]}'
+To delete an app: ${FLOTILLA} delete app ${name}
+To remove a node: ${FLOTILLA} members remove NODE`);
+    }
     return super.parseOptions(args.join(' ') === 'help --all' ? ['--help', '--all'] : args);
   }
 }

@@ -109,7 +109,7 @@ async function drainAndRestartWithoutDns(): Promise<void> {
   );
   expect(responses).toMatchObject([{ backend: 'b2' }, { backend: 'b2' }, { backend: 'b2' }]);
   const explained = await run('explain', 'http://any.test/');
-  expect(explained.stdout).toContain(idOf(1));
+  expect(explained.stdout).toContain(`127.0.0.1:${cluster.backends[1]?.port}`);
   await waitFor('the warning', async () => (await run('status')).stdout.includes(`${NAME} has no answer`));
   await waitFor(
     'doctor to report it once',

@@ -1,8 +1,9 @@
 /** Commands for apps. What needs the schemas, which are slow to load, is imported on demand. */
 export type { AppApplyOptions } from './apply.ts';
 export type { DecisionOptions } from './decisions.ts';
-export { listApps, registerApps, showApp } from './inspect.ts';
-export { appOption, takeOverOption } from './options.ts';
+export { findApp, findAppIfAny, isAboutApp, remarkIfAppName } from './find.ts';
+export { appFields, listApps, registerApps, showApp } from './inspect.ts';
+export { appArgument, appOption, takeOverOption } from './options.ts';
 
 export const loadApplyApps = () => import('./apply.ts');
 export const loadCheckApps = () => import('./check.ts');

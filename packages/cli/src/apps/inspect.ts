@@ -5,7 +5,8 @@ import { LOCAL_READ, type Query } from '../client/index.ts';
 import { apiCommand, type ApiContext, apiContext, readWithLocalFallback } from '../command-base/index.ts';
 import { examples } from '../invocation.ts';
 import { type Column, remark, renderList, renderValue, show } from '../output/index.ts';
-import { APP_NAME } from './options.ts';
+import { appAmong, existingApp, parseHost } from './find.ts';
+import { APP_NAME, appArgument } from './options.ts';
 import { needingApps } from './requests.ts';
 
 const COLUMNS: readonly Column<AppSummary>[] = [
@@ -32,21 +33,34 @@ function deploymentText({ type, pool, status, previous, new: renewed }: Deployme
 export function registerApps(program: Command): void {
   program.addCommand(
     apiCommand('apps', 'List the apps, which are sites with a file of their own')
+      .addArgument(appArgument())
       .option('--local', 'show the local state of the queried node, without asking the leader')
-      .action(({ local }: { local?: boolean }, command: Command) => listApps(apiContext(command), local === true))
+      .action((app: string | undefined, { local }: { local?: boolean }, command: Command) =>
+        listApps(apiContext(command), local === true, app),
+      )
       .addHelpText(
         'after',
-        `${examples('apps', 'apply shop.yaml', 'get app shop', 'rollback --app shop', 'maintenance --app shop', 'delete app shop')}
+        `${examples('apps', 'status shop', 'apply shop.yaml', 'get app shop', 'rollback --app shop', 'maintenance --app shop', 'delete app shop')}
 An app is "edited" if its routes, pools or certificates were changed without its file. \`get app\` shows how.
 `,
       ),
   );
 }
 
-export async function listApps({ client, format }: ApiContext, isLocal: boolean): Promise<void> {
+export async function listApps({ client, format }: ApiContext, isLocal: boolean, target?: string): Promise<void> {
   const reading = readWithLocalFallback((call) => client.call('GET /v1/apps', call), {}, isLocal);
-  const value = await needingApps(client, reading);
-  show(renderList(format, { value, rows: value.items, columns: COLUMNS }));
+  const list = await needingApps(client, reading);
+  const items = target === undefined ? list.items : [existingApp(list.items, target)];
+  show(renderList(format, { value: { ...list, items }, rows: items, columns: COLUMNS }));
+}
+
+/** Returns the rows that `status` shows for an app. */
+export function appFields(app: AppSummary): [string, unknown][] {
+  const urls = app.hosts.map(({ host, url }) => url ?? host);
+  return [
+    ...COLUMNS.map(({ title, get }): [string, unknown] => [title, title === 'hosts' ? urls.join(', ') : get(app)]),
+    ['certificates', app.certificates.join(', ') || null],
+  ];
 }
 
 /** Prints a file for `apply`. `target` is the name of an app, or a host. */
@@ -54,10 +68,10 @@ export async function showApp(context: ApiContext, target: string, isLocal: bool
   const { client } = context;
   const query = isLocal ? LOCAL_READ : {};
   if (APP_NAME.test(target)) return showStoredApp(context, target, query);
-  const { parseHost, showRunningSite } = await import('./running-site.ts');
+  const { showRunningSite } = await import('./running-site.ts');
   const host = parseHost(target);
   const { items } = await needingApps(client, client.get('GET /v1/apps', { query }));
-  const owner = items.find(({ hosts }) => hosts.some((item) => item.host === host));
+  const owner = appAmong(items, host);
   return owner === undefined ? showRunningSite(context, host, items, query) : showStoredApp(context, owner.name, query);
 }
 

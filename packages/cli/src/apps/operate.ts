@@ -17,15 +17,17 @@ import {
   rejectConflicts,
   rejectOpenDecisions,
 } from './decisions.ts';
+import { findAppName } from './find.ts';
 import { needingApps } from './requests.ts';
 import { awaitCertificates } from './serving.ts';
 
 export async function deleteApp(
   context: ApiContext,
-  name: string,
+  target: string,
   options: GuardOptions & { readonly yes?: boolean },
 ): Promise<void> {
   const { client } = context;
+  const name = await findAppName(client, target);
   const params = { name };
   const guarding = await guardQuery(client, options);
   const planned = await needingApps(client, client.dryRun('DELETE /v1/apps/:name', { params }));
@@ -47,11 +49,12 @@ export interface AppRollbackOptions extends GuardOptions, DecisionOptions {
 /** Without a revision, it undoes the latest shift, or else restores the version before the current one. */
 export async function rollBackApp(
   context: ApiContext,
-  name: string,
+  target: string,
   revision: number | undefined,
   given: AppRollbackOptions,
 ): Promise<void> {
   const { client, format } = context;
+  const name = await findAppName(client, target);
   // The cluster's default guard does not apply to a rollback.
   const options = { ...given, guard: given.guard ?? (false as const) };
   const guarding = await guardQuery(client, options);
@@ -118,7 +121,8 @@ async function completeHttps(client: ApiClient, { apps, restores }: AppDryRunRes
   return { apps: body.apps, problems };
 }
 
-export async function setAppMaintenance({ client, format }: ApiContext, name: string, isOn: boolean): Promise<void> {
+export async function setAppMaintenance({ client, format }: ApiContext, target: string, isOn: boolean): Promise<void> {
+  const name = await findAppName(client, target);
   // A default guard would count the responses of the maintenance page as harm, and undo the change.
   const call = { params: { name }, query: { wait: 'all', guardMs: 0 } };
   const endpoint = isOn ? 'PUT /v1/apps/:name/maintenance' : 'DELETE /v1/apps/:name/maintenance';

@@ -1,20 +1,11 @@
 /** Writes the file for a site that is no app yet. */
 import { type AppSummary, EXIT, oneLine } from '@flotilla/shared';
-import { canonicalHost, describeSite, freeName, namesOf } from '@flotilla/shared/apps';
+import { describeSite, freeName, namesOf } from '@flotilla/shared/apps';
 import { CliError } from '../cli-error.ts';
 import type { Query } from '../client/index.ts';
 import type { ApiContext } from '../command-base/index.ts';
 import { FLOTILLA } from '../invocation.ts';
 import { remark, renderValue, show } from '../output/index.ts';
-
-export function parseHost(text: string): string {
-  const host = canonicalHost(text);
-  if (host !== null) return host;
-  throw new CliError(
-    EXIT.usage,
-    `"${oneLine(text)}" is neither the name of an app nor a host such as shop.example.com`,
-  );
-}
 
 export async function showRunningSite(
   { client, format }: ApiContext,

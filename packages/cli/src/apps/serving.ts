@@ -9,7 +9,7 @@ import {
 } from '@flotilla/shared';
 import { type App, covers, DEFAULT_PORTS, isForHost } from '@flotilla/shared/apps';
 import { type ApiClient, ApiError, LOCAL_READ } from '../client/index.ts';
-import type { ApiContext } from '../command-base/index.ts';
+import { type ApiContext, showAddresses } from '../command-base/index.ts';
 import { backendLine, readBackends, waitForCertificate } from '../expose/reports.ts';
 import { FLOTILLA } from '../invocation.ts';
 import { backendDoubts, reportOutcome } from '../outcome/index.ts';
@@ -75,10 +75,12 @@ interface HostReport {
 
 /** Prints the backends that are not up, and a line for each host. */
 export async function reportHosts(
-  { client, format }: ApiContext,
+  context: ApiContext,
   outcomes: readonly AppOutcome[],
   { revision, diff, isWholeCluster, uncertified }: Scope,
 ): Promise<HostReport> {
+  const { client, format } = context;
+  await showAddresses(context);
   const print = format === 'table' ? show : remark;
   const names = new Set(outcomes.map(({ name }) => name));
   const apps = (await client.get('GET /v1/apps')).items.filter(({ name }) => names.has(name));

@@ -1,5 +1,6 @@
 /** What commands are built from: common options, the choice of server and credentials, and prompts. */
 export * from './api-command.ts';
+export * from './backend-addresses.ts';
 export * from './confirm.ts';
 export { findConfiguredNode } from './container-node.ts';
 export * from './data-dir.ts';

@@ -25,6 +25,7 @@ const ESSENTIALS = {
     apps: 'List the apps',
     deploy: 'Update the servers of an app one by one',
     rollback: 'Undo a change',
+    delete: 'Delete an app, or a part of the configuration',
     certs: 'Manage certificates',
     secrets: 'Store passwords and keys',
   },
@@ -36,7 +37,7 @@ const ESSENTIALS = {
     import: 'Translate HAProxy, nginx and keepalived files',
   },
   'See what happens:': {
-    status: 'Show the state of the cluster',
+    status: 'Show the state of the cluster, or of an app',
     problems: 'List what is wrong now',
     top: 'Show live traffic',
     explain: 'Show where a request would be sent, and why',

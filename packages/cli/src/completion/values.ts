@@ -19,6 +19,7 @@ const VALUES: Readonly<Record<string, Values>> = {
   '<file>': { paths: 'files' },
   '<files>': { paths: 'files' },
   '<dir>': { paths: 'directories' },
+  '<app>': { names: ['apps'] },
   '<node>': { names: ['members'] },
   '<pool>': { names: ['pools'] },
   '<pool/backend>': { names: ['backends'] },
@@ -36,6 +37,7 @@ const VALUES: Readonly<Record<string, Values>> = {
   'drain <target>': { names: ['members', 'backends'] },
   'get <kind>': { choices: ['config', ...KINDS] },
   'lock <command>': { paths: 'files' },
+  'maintenance <target>': { names: ['backends'] },
   'secrets <name>': { names: ['secrets'] },
   'undrain <target>': { names: ['members', 'backends'] },
 };

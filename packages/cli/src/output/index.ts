@@ -1,6 +1,7 @@
 /** Formats and prints results. */
 export * from './access-line.ts';
 export * from './addresses.ts';
+export { backendName, setBackendAddresses } from './backend-names.ts';
 export * from './certificate-text.ts';
 export * from './cluster-load.ts';
 export * from './events.ts';

@@ -7,6 +7,7 @@
  */
 import { randomInt } from 'node:crypto';
 import { CONTROL_CHARACTERS, oneLine } from '@flotilla/shared';
+import { withAddresses } from './backend-names.ts';
 
 /** The marker consists of extra SGR parameters, so the table library treats it as part of the color sequence. */
 const MARK = Array.from({ length: 3 }, () => `;${randomInt(1_000, 10_000)}`).join('');
@@ -43,12 +44,12 @@ export function sanitize(text: string): string {
 
 /** Writes a result to standard output. */
 export function writeOut(text: string): void {
-  process.stdout.write(sanitize(text));
+  process.stdout.write(sanitize(withAddresses(text)));
 }
 
 /** Writes a notice or error to standard error. */
 export function writeError(text: string): void {
-  process.stderr.write(sanitize(text));
+  process.stderr.write(sanitize(withAddresses(text)));
 }
 
 /** Writes a remark that is not part of the result to standard error. */

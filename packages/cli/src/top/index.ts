@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Command, Option } from 'commander';
 import { BUSIEST_MAX_COUNT, errorText, oneLine } from '@flotilla/shared';
-import { apiCommand, apiContext, duration, numberBetween } from '../command-base/index.ts';
+import { apiCommand, apiContext, duration, numberBetween, showAddresses } from '../command-base/index.ts';
 import { examples } from '../invocation.ts';
 import { colors, type OutputFormat, remark, renderValue, sanitize, show } from '../output/index.ts';
 import { fittingRowsCount, omissions, renderClients, renderPaths } from './busiest-screen.ts';
@@ -58,7 +58,9 @@ export function registerTop(program: Command): void {
       )
       .option('--once', 'print once and exit')
       .action(async (options: TopOptions, command: Command) => {
-        const { client, clientOf, format } = apiContext(command);
+        const context = apiContext(command);
+        const { client, clientOf, format } = context;
+        await showAddresses(context);
         const sources = { cluster: new TopSource(client, clientOf), busiest: new BusiestSource(client, options.host) };
         return options.once || format !== 'table' || !isLive()
           ? print(sources, options, format)

@@ -1,5 +1,14 @@
 /** Renders the screen of `flotilla top` as text. */
-import { colors, compareIds, conditionText, duration, LOAD_COLUMNS, nodesText, renderList } from '../output/index.ts';
+import {
+  backendName,
+  colors,
+  compareIds,
+  conditionText,
+  duration,
+  LOAD_COLUMNS,
+  nodesText,
+  renderList,
+} from '../output/index.ts';
 import { busiestLines } from './busiest-screen.ts';
 import type { TopBackend, TopNode, TopView } from './source.ts';
 
@@ -19,13 +28,14 @@ const OTHER_LINES_COUNT = 9;
 export function renderTop(view: TopView, sort: TopSort, columns = Infinity, rows = Infinity): string {
   const { server, counted, leader, quorum, revision, nodes, backends } = view;
   const ready = nodes.filter((node) => node.ready).length;
+  const named = sorted(backends, sort).map((row) => ({ ...row, backend: backendName(row) }));
   const up = backends.filter(({ verdict }) => verdict === 'up').length;
   const head = `${leader === null ? colors.red('no leader') : `leader ${leader}`}, ${
     quorum ? 'quorum' : colors.red('NO QUORUM')
   }, revision ${revision}; ${ready} of ${nodes.length} nodes ready, ${up} of ${backends.length} backends up${affectedText(backends)}`;
   const missing = view.uncounted.length === 0 ? '' : `; load excludes ${nodesText(view.uncounted)}`;
   const cache = view.cache ? [`cache: ${view.cache}`] : [];
-  const notes = [...cache, ...busiestLines(view.busiest), ...conditionLines(sorted(backends, sort))];
+  const notes = [...cache, ...busiestLines(view.busiest), ...conditionLines(named)];
   const freeRows = rows - OTHER_LINES_COUNT - notes.length - backends.length;
   return [
     head,
@@ -33,7 +43,7 @@ export function renderTop(view: TopView, sort: TopSort, columns = Infinity, rows
     '',
     nodeTable(nodes, Math.max(NODES_SHOWN_MIN_COUNT, Math.floor(rows / 3), freeRows)),
     '',
-    renderList('table', { value: null, rows: shortened(sorted(backends, sort), columns), columns: BACKEND_COLUMNS }),
+    renderList('table', { value: null, rows: shortened(named, columns), columns: BACKEND_COLUMNS }),
     '',
     colors.dim(`from ${server}; request rates include ${nodesText(counted)}${missing}; sorted by ${sort}`),
   ].join('\n');

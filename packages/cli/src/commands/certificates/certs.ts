@@ -151,7 +151,7 @@ function showCommand(): Command {
     .action(async (files: string[], { dir, output }: ShowOptions) => {
       const ca = filesOf(dir, 'ca').cert;
       const paths = files.length > 0 ? files : certificatesIn(dir);
-      const caPem = certificatesIn(dir).includes(ca) ? readText(ca, 'check its permissions') : null;
+      const caPem = existsSync(ca) ? readText(ca, 'check its permissions') : null;
       const { viewCertificate } = await loadAuthority();
       const views = paths.map((path) => ({ file: path, ...view(path, (text) => viewCertificate(text, caPem)) }));
       show(
@@ -215,7 +215,7 @@ function resealCommand(): Command {
 }
 
 function view(path: string, read: (text: string) => CertificateView): CertificateView {
-  const text = readText(path, 'specify a PEM file');
+  const text = readText(path, `specify a PEM file; for a host or an app, run: ${FLOTILLA} certs list NAME`);
   try {
     return read(text);
   } catch (error) {

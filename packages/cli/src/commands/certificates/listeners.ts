@@ -3,6 +3,7 @@ import type { X509Certificate } from 'node:crypto';
 import type { Command } from 'commander';
 import { type AcmeCertificate, type CertificateConfig, EXIT, oneLine } from '@flotilla/shared';
 import {
+  certificateFacts,
   certificatesOf,
   chainAdvice,
   checkCertificates,
@@ -15,14 +16,15 @@ import { apiCommand, apiContext, waitOption } from '../../command-base/index.ts'
 import { readText } from '../../files.ts';
 import { confirmAffected, type GuardOptions, guardQuery, showWritten, withGuardOptions } from '../../guards/index.ts';
 import { examples } from '../../invocation.ts';
-import { certificateText, colors, remark, renderList, show, showDone } from '../../output/index.ts';
+import { certificateText, colors, remark, renderList, show, showDone, showStep } from '../../output/index.ts';
+import { findCertificates } from './find.ts';
 
 const PRIVATE_KEY = /-----BEGIN ([A-Z]+ )?PRIVATE KEY-----[^-]+-----END ([A-Z]+ )?PRIVATE KEY-----/;
 const DAY_MS = 86_400_000;
 
 export function putCommand(): Command {
   const put = apiCommand('put', 'Add or renew a listener certificate on all nodes')
-    .argument('<name>', 'name of the certificate in the configuration')
+    .argument('<name>', 'name of the certificate in the configuration, or a host of the upload that it renews')
     .argument('<files...>', 'PEM files, in any order: certificate, intermediate certificates, private key')
     .option('--authority', 'upload a CA certificate without a key, to verify clients or backends')
     .option('-y, --yes', 'do not ask if apps use the certificate (implied without a terminal)')
@@ -30,15 +32,15 @@ export function putCommand(): Command {
   return withGuardOptions(put)
     .action(
       async (
-        name: string,
+        target: string,
         files: string[],
         options: { authority?: boolean; yes?: boolean } & GuardOptions,
         command: Command,
       ) => {
         const context = apiContext(command);
         const { client } = context;
-        const certificate = assemble(name, files, options.authority === true);
-        const { certPem, keyPem } = certificate;
+        const { certPem, keyPem } = assemble(target, files, options.authority === true);
+        const name = target.includes('.') ? await renewedBy(client, target, certPem) : target;
         const query = joinQueries({ wait: options.wait }, await guardQuery(client, options));
         const request = { params: { name }, query, body: { name, certPem, keyPem } };
         await confirmAffected(() => client.dryRun('PUT /v1/certificates/:name', request), options);
@@ -56,6 +58,19 @@ export function putCommand(): Command {
       'after',
       examples('certs put shop fullchain.pem privkey.pem', 'certs put shop shop.crt intermediate.crt shop.key'),
     );
+}
+
+/** A host selects only an upload for the same names, so that neither an order nor another host loses its certificate. */
+async function renewedBy(client: ApiClient, host: string, certPem: string): Promise<string> {
+  const { dnsNames = [] } = certificateFacts(certPem) ?? {};
+  const found = await findCertificates(client, host);
+  const [only, ...others] = found.filter(
+    (item) =>
+      item.acme === undefined && certificateFacts(item.certPem)?.dnsNames.every((name) => dnsNames.includes(name)),
+  );
+  if (only !== undefined && others.length === 0) return only.name;
+  const names = found.map(({ name }) => name).join(', ');
+  throw new CliError(EXIT.usage, `name the certificate to replace, or a new one; ${host} has: ${names}`);
 }
 
 /** Combines the PEM files into one chain and one key. CAs deliver them in any number of files. */
@@ -108,7 +123,8 @@ async function listenersByCertificate(client: ApiClient): Promise<ReadonlyMap<st
 
 export function listCommand(): Command {
   return apiCommand('list', 'List the configured certificates with their expiry dates and CAs')
-    .action(async (_options, command: Command) => {
+    .argument('[name]', 'show only this certificate, or those of this host or app')
+    .action(async (target: string | undefined, _options, command: Command) => {
       const { client, format } = apiContext(command);
       const { items } = await client.get('GET /v1/certificates');
       const users = await listenersByCertificate(client);
@@ -117,10 +133,13 @@ export function listCommand(): Command {
       const ordered = hasAcme ? (await client.get('GET /v1/acme/certificates')).items : [];
       const uploaded = items.filter(({ acme }) => acme === undefined);
       const directories = new Map(items.map(({ name, acme }) => [name, acme?.directory ?? '']));
+      const wanted = new Set(
+        (target === undefined ? items : await findCertificates(client, target)).map(({ name }) => name),
+      );
       const rows = [
         ...viewsOf(uploaded, users),
         ...ordered.map((item) => acmeView(item, directories.get(item.name), users)),
-      ];
+      ].filter(({ name }) => wanted.has(name));
       rows.sort((a, b) => a.daysLeft - b.daysLeft);
       const columns = [
         { title: 'name', get: ({ name }: View) => name },
@@ -147,13 +166,20 @@ export function listCommand(): Command {
 
 export function renewCommand(): Command {
   return apiCommand('renew', 'Order an ACME certificate now, for example after fixing the cause of a failure')
-    .argument('<name>', 'name of the certificate in the configuration')
-    .action(async (name: string, _options, command: Command) => {
+    .argument('<name>', 'name of the certificate, a host, or an app')
+    .action(async (target: string, _options, command: Command) => {
       const { client, format } = apiContext(command);
-      const { body } = await client.call('POST /v1/acme/certificates/:name/renew', { params: { name } });
-      showDone(format, `certificate ${name}: the next attempt is at ${body.attemptAt}; see certs list`, body);
+      const found = await findCertificates(client, target);
+      const ordered = found.filter(({ acme }) => acme !== undefined);
+      // For an upload, the API explains why it cannot be ordered.
+      const chosen = ordered.length > 0 ? ordered : found;
+      const print = chosen.length > 1 ? showStep : showDone;
+      for (const { name } of chosen) {
+        const { body } = await client.call('POST /v1/acme/certificates/:name/renew', { params: { name } });
+        print(format, `certificate ${name}: the next attempt is at ${body.attemptAt}; see certs list`, body);
+      }
     })
-    .addHelpText('after', examples('certs renew shop'));
+    .addHelpText('after', examples('certs renew shop', 'certs renew shop.example.com'));
 }
 
 interface View {

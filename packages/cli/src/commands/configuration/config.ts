@@ -9,9 +9,11 @@ import { CliError } from '../../cli-error.ts';
 import { type ApiClient, joinQueries, LOCAL_READ, type Query } from '../../client/index.ts';
 import {
   apiCommand,
-  type ApiContext,
   apiContext,
+  type ApiContext,
   confirmOnTerminal,
+  findBackend,
+  hasAddress,
   numberBetween,
   waitOption,
   wholeNumber,
@@ -58,7 +60,7 @@ function resourcePath(kind: string, name: string | undefined): string {
   if (first === 'backends') throw new CliError(EXIT.usage, 'specify the pool: backends POOL or backends POOL/ID');
   throw new CliError(
     EXIT.usage,
-    `unknown kind "${kind}": use config, apps, listeners, routes, pools, backends, certificates or secrets`,
+    `unknown kind "${kind}": use config, apps, listeners, routes, pools, backends, certificates or secrets. For an app, write: app ${kind}`,
   );
 }
 
@@ -117,8 +119,8 @@ function getCommand(): Command {
       const { client, format } = context;
       const app = appName(kind, name);
       if (app !== null) return getApp(context, app, options);
-      const path = resourcePath(kind, name);
       const query = options.local === true ? LOCAL_READ : {};
+      const path = resourcePath(kind, kind === 'backends' && name ? await findBackend(client, name, query) : name);
       const isFullConfig = path === '/v1/config';
       if ((options.omitDefaults ?? options.withApps) === true && !isFullConfig)
         throw new CliError(EXIT.usage, '--omit-defaults and --with-apps are for `get config` only');
@@ -180,7 +182,7 @@ async function showOrigin(client: ApiClient, revision: string | null, query: Que
 function deleteCommand(): Command {
   const remove = apiCommand('delete', 'Delete an app, listener, route, pool, backend, certificate or secret')
     .argument('<kind>', 'apps, listeners, routes, pools, backends, certificates or secrets')
-    .argument('<name>', 'resource name; for backends, POOL/ID; for routes, LISTENER/NAME')
+    .argument('<name>', 'resource name; for backends, POOL/ID; for routes, LISTENER/NAME; for apps, also a host')
     .option('-y, --yes', 'do not ask for confirmation (implied without a terminal)')
     .addOption(waitOption());
   return withGuardOptions(remove)
@@ -188,12 +190,8 @@ function deleteCommand(): Command {
       const context = apiContext(command);
       const { client } = context;
       const app = appName(kind, name);
-      if (app !== null) {
-        checkNames([app]);
-        return (await loadOperateApp()).deleteApp(context, app, options);
-      }
-      if (kind === 'backends') poolAndBackend(name);
-      const path = resourcePath(kind, name);
+      if (app !== null) return (await loadOperateApp()).deleteApp(context, app, options);
+      const path = resourcePath(kind, kind === 'backends' ? await findBackend(client, poolAndBackend(name)) : name);
       const query = joinQueries({ wait: options.wait }, await guardQuery(client, options));
       await confirmOnTerminal(`Delete ${kind.replace(/s$/, '')} ${name}?`, options);
       const guarding = { ...options, item: decodeURIComponent(path).replace('/v1/', '').replaceAll('/', '.') };
@@ -240,12 +238,12 @@ function routeCommand(): Command {
 
 function weightCommand(): Command {
   return apiCommand('weight', 'Set the weight of a backend')
-    .argument('<pool/backend>', 'backend, e.g. api/b1', poolAndBackend)
+    .argument('<pool/backend>', 'backend, e.g. api/b1 or 10.0.0.11:8082', poolAndBackend)
     .argument('<weight>', '0 (no new requests) to 1000', numberBetween(0, WEIGHT_MAX))
     .addOption(waitOption())
     .action(async (target: string, weight: number, options: { wait: string }, command: Command) => {
       const context = apiContext(command);
-      const params = backendParams(target);
+      const params = backendParams(await findBackend(context.client, target));
       const { body } = await context.client.call('PATCH /v1/pools/:pool/backends/:name', {
         params,
         query: { wait: options.wait },
@@ -261,8 +259,9 @@ function weightCommand(): Command {
     .addHelpText('after', examples('weight api/b1 50', 'weight api/b1 0   # no new requests to b1'));
 }
 
-/** Argument parser that requires the form POOL/BACKEND. */
-export function poolAndBackend(text: string): string {
-  if (!/^[^/]+\/[^/]+$/.test(text)) throw new InvalidArgumentError('must be POOL/BACKEND, e.g. api/b1');
+/** Argument parser that requires the form POOL/BACKEND, or an address. */
+function poolAndBackend(text: string): string {
+  if (!/^[^/]+\/[^/]+$/.test(text) && !hasAddress(text))
+    throw new InvalidArgumentError('must be POOL/BACKEND, e.g. api/b1');
   return text;
 }

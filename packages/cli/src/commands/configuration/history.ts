@@ -4,7 +4,8 @@
  */
 import type { Command } from 'commander';
 import type { AuditEntry, RevisionSummary } from '@flotilla/shared';
-import type { Query } from '../../client/index.ts';
+import { findApp } from '../../apps/index.ts';
+import { type ApiClient, LOCAL_READ, type Query } from '../../client/index.ts';
 import { apiCommand, apiContext, numberBetween, parseWhen, wholeNumber } from '../../command-base/index.ts';
 import { examples, FLOTILLA } from '../../invocation.ts';
 import { HISTORY_MAX_COUNT } from '../../limits.ts';
@@ -45,15 +46,30 @@ const HISTORY_COLUMNS: readonly Column<RevisionSummary>[] = [
   { title: 'what', get: (row) => row.summary },
 ];
 
+/** Tells an app from a revision, so that a mistyped number remains a usage error. */
+export const STARTS_LIKE_APP = /^[a-z]/i;
+
+async function readHistory(client: ApiClient, app: string | undefined, options: JournalOptions) {
+  if (app === undefined) return client.get('GET /v1/config/history', { query: queryOf(options) });
+  const query = queryOf({ ...options, limit: HISTORY_MAX_COUNT });
+  const history = await client.get('GET /v1/config/history', { query });
+  const reading = options.local === true ? LOCAL_READ : {};
+  const { name } = await findApp(client, app, reading);
+  const { versions } = await client.get('GET /v1/apps/:name', { params: { name }, query: reading });
+  const items = history.items.filter(({ revision }) => versions.some((version) => version.revision === revision));
+  return { ...history, items: items.slice(0, options.limit) };
+}
+
 function historyCommand(): Command {
   return journalCommand('history', 'List configuration revisions, or show the changes in one revision')
-    .argument('[revision]', 'revision to show', wholeNumber)
-    .action(async (revision: number | undefined, options: JournalOptions, command: Command) => {
+    .argument('[revision]', 'revision to show; or the name or host of an app, to list its versions')
+    .action(async (target: string | undefined, options: JournalOptions, command: Command) => {
       const { client, format } = apiContext(command);
-      if (revision === undefined) {
-        const value = await client.get('GET /v1/config/history', { query: queryOf(options) });
+      if (target === undefined || STARTS_LIKE_APP.test(target)) {
+        const value = await readHistory(client, target, options);
         return show(renderList(format, { value, rows: value.items, columns: HISTORY_COLUMNS }));
       }
+      const revision = wholeNumber(target);
       const { local } = options;
       const details = await client.get('GET /v1/config/history/:revision', {
         params: { revision },
@@ -75,7 +91,7 @@ function historyCommand(): Command {
         `${renderRecord(format, details, fields)}\n\n${changes}\n\nTo see the full configuration: ${FLOTILLA} get config --revision ${revision}`,
       );
     })
-    .addHelpText('after', examples('history', 'history --by alice --since 2h', 'history 42'));
+    .addHelpText('after', examples('history', 'history --by alice --since 2h', 'history 42', 'history shop'));
 }
 
 const AUDIT_COLUMNS: readonly Column<AuditEntry>[] = [

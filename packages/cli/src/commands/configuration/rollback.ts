@@ -15,6 +15,7 @@ import {
 } from '../../guards/index.ts';
 import { examples } from '../../invocation.ts';
 import { remark, remarkWarnings, show, showDone } from '../../output/index.ts';
+import { STARTS_LIKE_APP } from './history.ts';
 
 interface Options extends GuardOptions, DecisionOptions {
   readonly app?: string;
@@ -36,8 +37,7 @@ export function rollbackCommand(): Command {
   )
     .argument(
       '[revision]',
-      'revision from `flotilla history`; with --app, the default is its previous version',
-      wholeNumber,
+      'revision from `flotilla history`, or an app; for an app, the default is its previous version',
     )
     .addOption(appOption('restore only this app'))
     .option('-y, --yes', 'do not ask for confirmation (implied without a terminal)')
@@ -49,10 +49,12 @@ export function rollbackCommand(): Command {
     .addOption(takeOverOption())
     .addOption(waitOption());
   return withGuardOptions(rollback)
-    .action(async (revision: number | undefined, options: Options, command: Command) => {
+    .action(async (target: string | undefined, options: Options, command: Command) => {
       const context = apiContext(command);
-      if (options.app !== undefined)
-        return (await loadOperateApp()).rollBackApp(context, options.app, revision, options);
+      const namesApp = options.app === undefined && options.keepApps !== true && STARTS_LIKE_APP.test(target ?? '');
+      const app = namesApp ? target : options.app;
+      const revision = namesApp || target === undefined ? undefined : wholeNumber(target);
+      if (app !== undefined) return (await loadOperateApp()).rollBackApp(context, app, revision, options);
       if (revision === undefined)
         throw new CliError(EXIT.usage, "missing required argument 'revision'; name one, or an app with --app");
       if (options.merge || options.overwrite || options.takeOver)

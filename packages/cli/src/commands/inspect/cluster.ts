@@ -10,11 +10,13 @@ import {
   type StickySession,
   groupProblems,
 } from '@flotilla/shared';
-import { type ApiClient, ApiError, LOCAL_READ, type MayLack, type Query } from '../../client/index.ts';
-import { apiCommand, apiContext, numberBetween } from '../../command-base/index.ts';
+import { appArgument, appFields, findApp, isAboutApp } from '../../apps/index.ts';
+import { type ApiClient, ApiError, LOCAL_READ, type MayLack } from '../../client/index.ts';
+import { apiCommand, apiContext, type ApiContext, numberBetween, showAddresses } from '../../command-base/index.ts';
 import { examples, FLOTILLA } from '../../invocation.ts';
 import {
   type AddressSummary,
+  backendName,
   colors,
   type Column,
   compareIds,
@@ -63,7 +65,7 @@ const MEMBER_COLUMNS: readonly Column<MemberRow>[] = [
 
 const HEALTH_COLUMNS: readonly Column<MayLack<BackendHealth, 'state'>>[] = [
   field('pool'),
-  field('backend'),
+  { title: 'backend', get: backendName },
   field('verdict'),
   { title: 'failure', get: ({ failure }) => failure ?? null, isOptional: true },
   // Version 0.1.0 does not send `state`.
@@ -84,7 +86,7 @@ const HEALTH_COLUMNS: readonly Column<MayLack<BackendHealth, 'state'>>[] = [
 const SESSION_COLUMNS: readonly Column<StickySession>[] = [
   field('pool'),
   field('key'),
-  field('backend'),
+  { title: 'backend', get: backendName },
   field('expiresAt', 'expires'),
   field('revision'),
 ];
@@ -106,37 +108,40 @@ export function registerCluster(program: Command): void {
       })
       .addHelpText('after', examples('leader', 'leader --output json | jq -r .id')),
   );
-  program.addCommand(
-    listCommand('members', 'List the nodes of the cluster', MEMBER_COLUMNS, async (client, query) => {
-      const members = await client.get('GET /v1/members', { query });
-      return { ...members, items: members.items.toSorted(compareIds) };
-    }),
-  );
-  program.addCommand(
-    listCommand(
-      'health',
-      'Show backend health and the check results of each observer',
-      HEALTH_COLUMNS,
-      (client, query) => client.get('GET /v1/health', { query }),
-    ),
-  );
+  program.addCommand(membersCommand());
+  program.addCommand(healthCommand());
   program.addCommand(sessionsCommand());
 }
 
-function listCommand<Row>(
-  name: string,
-  description: string,
-  columns: readonly Column<Row>[],
-  read: (client: ApiClient, query: Query) => Promise<{ readonly items: readonly Row[] }>,
-): Command {
-  return apiCommand(name, description)
-    .option('--local', 'show the local state of the queried node, without asking the leader')
+const LOCAL_HELP = 'show the local state of the queried node, without asking the leader';
+
+function membersCommand(): Command {
+  return apiCommand('members', 'List the nodes of the cluster')
+    .option('--local', LOCAL_HELP)
     .action(async (options: { local?: boolean }, command: Command) => {
       const { client, format } = apiContext(command);
-      const value = await read(client, options.local ? LOCAL_READ : {});
-      show(renderList(format, { value, rows: value.items, columns }));
+      const members = await client.get('GET /v1/members', { query: options.local ? LOCAL_READ : {} });
+      const items = members.items.toSorted(compareIds);
+      show(renderList(format, { value: { ...members, items }, rows: items, columns: MEMBER_COLUMNS }));
     })
-    .addHelpText('after', examples(name, `${name} --output json`));
+    .addHelpText('after', examples('members', 'members --output json'));
+}
+
+function healthCommand(): Command {
+  return apiCommand('health', 'Show backend health and the check results of each observer')
+    .addArgument(appArgument())
+    .option('--local', LOCAL_HELP)
+    .action(async (target: string | undefined, options: { local?: boolean }, command: Command) => {
+      const context = apiContext(command);
+      const { client, format } = context;
+      const query = options.local ? LOCAL_READ : {};
+      const app = target === undefined ? null : await findApp(client, target, query);
+      const health = await client.get('GET /v1/health', { query });
+      const items = health.items.filter(({ pool }) => app === null || app.pools.includes(pool));
+      await showAddresses(context);
+      show(renderList(format, { value: { ...health, items }, rows: items, columns: HEALTH_COLUMNS }));
+    })
+    .addHelpText('after', examples('health', 'health shop', 'health --output json'));
 }
 
 /** Returns the table row for an external log store, or no row if the nodes store the log themselves. */
@@ -196,10 +201,31 @@ function showAddressRepairs(addresses: readonly AddressSummary[]): void {
   if (omitted > 0) show(colors.red(`${omitted} more addresses need a repair: ${FLOTILLA} steering --local`));
 }
 
+/** Like the status of the cluster, this needs no quorum. */
+async function showAppStatus(context: ApiContext, target: string): Promise<void> {
+  const { client, format } = context;
+  const app = await findApp(client, target, LOCAL_READ);
+  const { items } = await client.get('GET /v1/health', { query: LOCAL_READ });
+  const health = items.filter(({ pool }) => app.pools.includes(pool));
+  const { list, gap } = await findProblems(client);
+  const all = list?.items ?? [];
+  const problems = all.filter(({ subject }) => isAboutApp(app, subject));
+  await showAddresses(context);
+  show(renderRecord(format, { ...app, health, problems }, appFields(app)));
+  if (format !== 'table') return;
+  for (const group of groupProblems(problems)) show(problemText(group, LISTED_PROBLEMS_COUNT));
+  if (all.length > problems.length) show(`The cluster has other problems. To list them: ${FLOTILLA} problems`);
+  if (gap !== null) show(colors.dim(oneLine(`problems may be missing: ${gap}`)));
+  if (health.length > 0) show(`\n${renderList(format, { value: null, rows: health, columns: HEALTH_COLUMNS })}`);
+}
+
 function statusCommand(): Command {
-  return apiCommand('status', 'Show the state of a node and the cluster')
-    .action(async (_options, command: Command) => {
-      const { client, format } = apiContext(command);
+  return apiCommand('status', 'Show the state of a node and the cluster, or of an app')
+    .addArgument(appArgument())
+    .action(async (app: string | undefined, _options, command: Command) => {
+      const context = apiContext(command);
+      if (app !== undefined) return showAppStatus(context, app);
+      const { client, format } = context;
       const status = await client.get('GET /v1/status');
       const members = await client.get('GET /v1/members', { query: LOCAL_READ });
       const sites = await readSites(client);
@@ -237,13 +263,17 @@ function statusCommand(): Command {
           ...sitesRow(sites),
         ]),
       );
+      if (found.list?.items.length) await showAddresses(context);
       await showProblems(client, found, status);
       showAddressRepairs(addresses);
       const omitted = members.items.length - rows.length;
       const rest = omitted === 0 ? '' : colors.dim(`\n… and ${omitted} more. To list all: ${FLOTILLA} members`);
       return show(`\n${renderList(format, { value: members, rows, columns: MEMBER_COLUMNS })}${rest}`);
     })
-    .addHelpText('after', examples('status', 'status --server 127.0.0.1:7402', 'status --output json | jq .digest'));
+    .addHelpText(
+      'after',
+      examples('status', 'status shop', 'status --server 127.0.0.1:7402', 'status --output json | jq .digest'),
+    );
 }
 
 /** Maximum page size of the API. */
@@ -255,9 +285,11 @@ function sessionsCommand(): Command {
     .option('--limit <n>', 'maximum number of results', numberBetween(1, SESSIONS_MAX), 100)
     .option('--cursor <cursor>', 'cursor from the previous page of results')
     .action(async (options: { pool?: string; limit: number; cursor?: string }, command: Command) => {
-      const { client, format } = apiContext(command);
+      const context = apiContext(command);
+      const { client, format } = context;
       const { limit, pool, cursor } = options;
       const value = await client.get('GET /v1/sessions', { query: { limit, pool, cursor } });
+      await showAddresses(context);
       show(renderList(format, { value, rows: value.items, columns: SESSION_COLUMNS }));
     })
     .addHelpText('after', examples('sessions --pool api', 'sessions --pool api --limit 1000 --output json'));

@@ -10,11 +10,13 @@ import {
   oneLine,
   targetText,
 } from '@flotilla/shared';
+import { remarkIfAppName } from '../../apps/index.ts';
 import { CliError } from '../../cli-error.ts';
 import { type ApiClient, LOCAL_READ, type MayLack } from '../../client/index.ts';
-import { apiCommand, apiContext, readWithLocalFallback } from '../../command-base/index.ts';
+import { apiCommand, apiContext, readWithLocalFallback, showAddresses } from '../../command-base/index.ts';
 import { examples } from '../../invocation.ts';
 import {
+  backendName,
   type ClusterLoad,
   clusterLoads,
   conditionText,
@@ -96,7 +98,8 @@ export function registerExplain(program: Command): void {
       .option('--client <address>', 'IP address of the client')
       .option('--header <name:value...>', 'request headers', [])
       .action(async (url: string, options: Options, command: Command) => {
-        const { client, format } = apiContext(command);
+        const context = apiContext(command);
+        const { client, format } = context;
         const { host, path } = targetOf(url);
         const isGiven = command.getOptionValueSource('listener') !== 'default';
         const listener = isGiven ? options.listener : await listenerFor(client, url);
@@ -110,6 +113,8 @@ export function registerExplain(program: Command): void {
           options.local === true,
         );
         const explanation = await withLoad(client, routing, listener);
+        await remarkIfAppName(client, host);
+        await showAddresses(context);
         const lines = [
           ...blockLines(explanation),
           ...steeringLines(explanation),
@@ -197,10 +202,12 @@ export function renderExplanation(listener: string, explanation: MayLack<Explana
   if (action !== null && !('split' in action)) lines.push(`→ ${JSON.stringify(action)}`);
   for (const { pool, splitRatio, adaptive, candidates, choice, pin, why } of pools) {
     const share = splitRatio === 1 ? '' : ` for ${percent(splitRatio)} of requests`;
-    const pinned = pin === null ? '' : `; the session is pinned to ${pin}`;
-    lines.push(`→ pool ${pool}${share}: ${choice === null ? '' : `backend ${choice}, `}${why}${pinned}`);
+    const pinned = pin === null ? '' : `; the session is pinned to ${backendName({ pool, backend: pin })}`;
+    lines.push(
+      `→ pool ${pool}${share}: ${choice === null ? '' : `backend ${backendName({ pool, backend: choice })}, `}${why}${pinned}`,
+    );
     lines.push(...(adaptive ? [`  adaptive: ${adaptive}`] : []), '');
-    const rows = withShareTexts(candidates);
+    const rows = withShareTexts(candidates).map((row) => ({ ...row, backend: backendName({ ...row, pool }) }));
     lines.push(renderList('table', { value: null, rows, columns: COLUMNS }));
   }
   return lines.join('\n');

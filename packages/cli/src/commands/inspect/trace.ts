@@ -6,7 +6,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import { EXIT, type Trace } from '@flotilla/shared';
 import { CliError } from '../../cli-error.ts';
 import type { ApiClient } from '../../client/index.ts';
-import { apiCommand, apiContext, duration } from '../../command-base/index.ts';
+import { apiCommand, apiContext, duration, showAddresses } from '../../command-base/index.ts';
 import { examples, FLOTILLA } from '../../invocation.ts';
 import { TRACE_POLL_MS } from '../../limits.ts';
 import {
@@ -49,7 +49,9 @@ export function registerTrace(program: Command): void {
       .option('--detach', 'start the trace and exit')
       .option('--end', 'end the trace with the given id')
       .action(async (id: string | undefined, options: Options, command: Command) => {
-        const { client, format } = apiContext(command);
+        const context = apiContext(command);
+        const { client, format } = context;
+        await showAddresses(context);
         if (id === undefined) return startOrList(client, format, options);
         if (options.end === true) return showDone(format, `ended ${id}`, await end(client, id));
         return void (await print(client, format, id, new Map()));

@@ -4,7 +4,7 @@
  */
 import type { Command } from 'commander';
 import { type ApiClient, ApiError, isTransient, parseResponse, type ServerEvent } from '../../client/index.ts';
-import { apiCommand, apiContext, wholeNumber } from '../../command-base/index.ts';
+import { apiCommand, apiContext, showAddresses, wholeNumber } from '../../command-base/index.ts';
 import { examples } from '../../invocation.ts';
 import { RETRY_PAUSE_MS } from '../../limits.ts';
 import { colors, eventText, remark, showStep } from '../../output/index.ts';
@@ -23,7 +23,9 @@ export function registerWatch(program: Command): void {
       .option('--from <revision>', 'start after this revision', (text) => String(wholeNumber(text)))
       .option('--sessions', 'include sticky sessions')
       .action(async (options: Options, command: Command) => {
-        const { client, format, retryForMs } = apiContext(command);
+        const context = apiContext(command);
+        const { client, format, retryForMs } = context;
+        await showAddresses(context);
         const stop = new AbortController();
         process.once('SIGINT', () => stop.abort());
         process.stdout.once('error', () => stop.abort());

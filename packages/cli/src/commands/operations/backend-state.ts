@@ -4,7 +4,7 @@ import { Option } from 'commander';
 import { type BackendState, type BackendUsage, errorText, EXIT } from '@flotilla/shared';
 import { CliError } from '../../cli-error.ts';
 import { type ApiClient, ApiError } from '../../client/index.ts';
-import { type ApiContext, duration } from '../../command-base/index.ts';
+import { type ApiContext, duration, findBackend, showAddresses } from '../../command-base/index.ts';
 import { FLOTILLA } from '../../invocation.ts';
 import { DRAIN_POLL_MS, FAILOVER } from '../../limits.ts';
 import { colors, remark, showDone, showStep } from '../../output/index.ts';
@@ -120,11 +120,15 @@ async function warnOfRejection(client: ApiClient, target: string): Promise<void>
 
 /** Runs `drain`, `maintenance` or `undrain` for a backend. */
 export async function changeBackend(
-  { client, format }: ApiContext,
-  target: string,
+  context: ApiContext,
+  given: string,
   state: BackendState,
   options: WaitOptions,
 ): Promise<void> {
+  const { client, format } = context;
+  const target = await findBackend(client, given);
+  // A script that names the id finds it in the output.
+  if (target !== given) await showAddresses(context);
   const control = new BackendControl(client);
   const response = await control.setState(target, state);
   // Versions up to 0.5.0 do not wait for their peers.

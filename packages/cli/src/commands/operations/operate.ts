@@ -4,7 +4,7 @@ import { type Config, type DrainStatus, errorText, EXIT } from '@flotilla/shared
 import { appOption, loadOperateApp } from '../../apps/index.ts';
 import { CliError } from '../../cli-error.ts';
 import { type ApiClient, ApiError, type MayLack, mayStop, stopText } from '../../client/index.ts';
-import { apiCommand, apiContext, duration, readWithLocalFallback } from '../../command-base/index.ts';
+import { apiCommand, apiContext, duration, hasAddress, readWithLocalFallback } from '../../command-base/index.ts';
 import { replaceUserFile, SECRET_MODE } from '../../files.ts';
 import { examples, FLOTILLA } from '../../invocation.ts';
 import { DRAIN_POLL_MS } from '../../limits.ts';
@@ -20,7 +20,6 @@ import {
   writeOut,
 } from '../../output/index.ts';
 import { poll } from '../../wait.ts';
-import { poolAndBackend } from '../configuration/config.ts';
 import { changeBackend, timeoutOption, type WaitOptions } from './backend-state.ts';
 
 export function registerOperate(program: Command): void {
@@ -34,9 +33,11 @@ export function registerOperate(program: Command): void {
 /** Parses a drain duration. The API accepts up to one day. */
 export const drainMs = duration({ maxMs: 86_400_000, plausibleMinMs: 1_000 });
 
+const isBackend = (target: string): boolean => target.includes('/') || hasAddress(target);
+
 function drainCommand(): Command {
   return apiCommand('drain', 'Take a node or a backend out of service gracefully')
-    .argument('<target>', 'node (n1) or backend (api/b1)')
+    .argument('<target>', 'node (n1) or backend (api/b1 or 10.0.0.11:8082)')
     .option(
       '--propagation <time>',
       'time for upstream load balancers or DNS to react (nodes only; default: drainPropagationMs)',
@@ -53,7 +54,7 @@ function drainCommand(): Command {
     .addOption(timeoutOption('how long --wait may take (backends only)'))
     .option('--then-stop', 'wait until the node is drained, then stop it (nodes only)')
     .action(async (target: string, options: DrainOptions, command: Command) => {
-      if (target.includes('/')) {
+      if (isBackend(target)) {
         if (options.deadline !== undefined)
           remark(colors.yellow('--deadline is for nodes; for backends, set drainDeadlineMs of the pool'));
         if (options.thenStop) remark(colors.yellow(`--then-stop is for nodes; ${target} keeps running`));
@@ -127,11 +128,11 @@ interface DrainOptions extends WaitOptions {
 
 function undrainCommand(): Command {
   return apiCommand('undrain', 'Return a node or a backend to service')
-    .argument('<target>', 'node (n1) or backend (api/b1)')
+    .argument('<target>', 'node (n1) or backend (api/b1 or 10.0.0.11:8082)')
     .option('--wait', 'wait until all nodes use the backend (backends only)')
     .addOption(timeoutOption('how long --wait may take'))
     .action(async (target: string, options: WaitOptions, command: Command) => {
-      if (target.includes('/')) return changeBackend(apiContext(command), target, 'enabled', options);
+      if (isBackend(target)) return changeBackend(apiContext(command), target, 'enabled', options);
       if (options.wait) throw new CliError(EXIT.usage, '--wait is for backends, such as api/b1');
       const { client, format } = apiContext(command);
       const result = await endDrain(client, target);
@@ -158,7 +159,7 @@ async function endDrain(client: ApiClient, id: string): Promise<{ readonly body:
 
 function maintenanceCommand(): Command {
   return apiCommand('maintenance', 'Stop all requests to a backend or an app, including those of sticky sessions')
-    .argument('[pool/backend]', 'backend, e.g. api/b1', poolAndBackend)
+    .argument('[target]', 'backend (api/b1 or 10.0.0.11:8082) or app (name or host)')
     .addOption(appOption('respond to all requests of this app with 503 and a page').conflicts(['wait', 'timeout']))
     .option('--end', 'return the backend or the app to service')
     .option('--wait', 'wait until no node has work open at the backend, or with --end, until all use it')
@@ -166,11 +167,13 @@ function maintenanceCommand(): Command {
     .action(
       async (target: string | undefined, options: WaitOptions & { end?: boolean; app?: string }, command: Command) => {
         const { app, end } = options;
-        if (target !== undefined && app === undefined)
-          return changeBackend(apiContext(command), target, end === true ? 'enabled' : 'maintenance', options);
-        if (target !== undefined || app === undefined)
-          throw new CliError(EXIT.usage, 'name either a backend as POOL/BACKEND, or an app with --app');
-        return (await loadOperateApp()).setAppMaintenance(apiContext(command), app, end !== true);
+        const name = app ?? target;
+        if (name === undefined || (app !== undefined && target !== undefined))
+          throw new CliError(EXIT.usage, 'name either a backend as POOL/BACKEND, or an app');
+        if (app === undefined && isBackend(name))
+          return changeBackend(apiContext(command), name, end === true ? 'enabled' : 'maintenance', options);
+        if (options.wait) throw new CliError(EXIT.usage, '--wait is for backends, which are named as POOL/BACKEND');
+        return (await loadOperateApp()).setAppMaintenance(apiContext(command), name, end !== true);
       },
     )
     .addHelpText(

@@ -1,6 +1,7 @@
 /** `flotilla purge`: removes stored responses from the cache of all nodes. */
 import type { Command } from 'commander';
 import { canonicalHost, EXIT } from '@flotilla/shared';
+import { remarkIfAppName } from '../../apps/index.ts';
 import { CliError } from '../../cli-error.ts';
 import { ApiError } from '../../client/index.ts';
 import { apiCommand, apiContext } from '../../command-base/index.ts';
@@ -39,6 +40,7 @@ async function purge(text: string, _options: unknown, command: Command): Promise
   const { host, pathPrefix, isCached, confirmed, unconfirmed, warnings } = body;
   const purged = `purged ${host}${pathPrefix === '/' ? '' : pathPrefix}${nodesText(confirmed)}`;
   showDone(format, isCached ? purged : 'nothing to purge', body);
+  await remarkIfAppName(client, host);
   if (hasQuery) remark('the query was ignored: a purge removes its paths with every query');
   for (const warning of warnings) warn(warning);
   reportUnconfirmed(unconfirmed);

@@ -2,13 +2,17 @@
 import { constants } from 'node:os';
 import { type Command, Option } from 'commander';
 import { EXIT } from '@flotilla/shared';
+import { findApp } from '../../../apps/index.ts';
 import { CliError } from '../../../cli-error.ts';
 import {
   apiCommand,
-  type ApiContext,
   apiContext,
+  type ApiContext,
   duration,
+  findBackend,
+  hasAddress,
   numberBetween,
+  showAddresses,
   wholeNumber,
 } from '../../../command-base/index.ts';
 import { examples } from '../../../invocation.ts';
@@ -32,7 +36,7 @@ export function registerDeploy(program: Command): void {
     'deploy',
     'Run a command for each server of a pool in turn, and stop if the new release is worse',
   )
-    .argument('<pool>', 'name of the pool')
+    .argument('<pool>', 'name of the pool, or a host of its app')
     .argument('[command...]', 'command that updates and restarts one backend, after --')
     .option('--min-in-service <count>', 'backends that must stay in service in each pool', wholeNumber, 1)
     .option(
@@ -71,7 +75,7 @@ The command gets FLOTILLA_POOL, FLOTILLA_BACKEND, FLOTILLA_BACKEND_ADDRESS, FLOT
 }
 
 async function runDeploy(
-  pool: string,
+  target: string,
   args: string[],
   options: DeployOptions & { readonly status?: boolean; readonly forget?: boolean },
   command: Command,
@@ -80,10 +84,29 @@ async function runDeploy(
   if (deploys && args.length === 0) command.error("error: missing required argument 'command'");
   if (!deploys && args.length > 0) command.error('error: --status and --forget take no command');
   const context = apiContext(command);
+  const pool = target.includes('.') ? await poolOfHost(context, target) : target;
+  await showAddresses(context);
   if (!deploys) return (options.status === true ? showStatus : forget)(context, pool);
   const hasOwnTimeout = command.getOptionValueSource('timeout') !== 'default';
+  const only = options.only && (await Promise.all(options.only.map((name) => idIn(context, pool, name))));
   // Exit immediately, so that a pending request to an unresponsive node does not delay the caller.
-  process.exit(await deploy(context, pool, args, { ...options, hasOwnTimeout }).then(() => EXIT.clean, report));
+  process.exit(
+    await deploy(context, pool, args, { ...options, ...(only && { only }), hasOwnTimeout }).then(
+      () => EXIT.clean,
+      report,
+    ),
+  );
+}
+
+async function poolOfHost({ client }: ApiContext, host: string): Promise<string> {
+  const { name, pools } = await findApp(client, host);
+  const [pool, ...others] = pools;
+  if (pool !== undefined && others.length === 0) return pool;
+  throw new CliError(EXIT.usage, `name one of the pools of app ${name}: ${pools.join(', ') || 'it has none'}`);
+}
+
+async function idIn({ client }: ApiContext, pool: string, backend: string): Promise<string> {
+  return hasAddress(backend) ? (await findBackend(client, `${pool}/${backend}`)).slice(pool.length + 1) : backend;
 }
 
 async function deploy(

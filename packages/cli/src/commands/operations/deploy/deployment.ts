@@ -2,7 +2,7 @@
 import { errorText, onlyOnePasses, sharedServerError } from '@flotilla/shared';
 import { ACCEPTABLE } from '@flotilla/shared/releases';
 import { FLOTILLA } from '../../../invocation.ts';
-import { remark, showStep } from '../../../output/index.ts';
+import { backendName, remark, showStep } from '../../../output/index.ts';
 import { Deadline } from '../../../wait.ts';
 import { BackendControl, warn } from '../backend-state.ts';
 import { type DeployContext, failure, Rejection, settleAll } from './context.ts';
@@ -107,7 +107,8 @@ export class Deployment {
     const [deployed, skipped] = [this.#deployed.map(({ server }) => server.id), [...this.#skipped.values()]];
     const unproven = [...this.#unproven];
     for (const text of unproven) remark(`unproven: ${text}`);
-    const sentence = `deployed ${deployed.join(', ')}${skipped.length === 0 ? '' : `; skipped ${skipped.join(', ')}`}`;
+    const listed = (ids: string[]): string => ids.map((backend) => backendName({ pool, backend })).join(', ');
+    const sentence = `deployed ${listed(deployed)}${skipped.length === 0 ? '' : `; skipped ${listed(skipped)}`}`;
     showStep(format, sentence, { pool, step: 'done', deployed, skipped, unproven });
   }
 

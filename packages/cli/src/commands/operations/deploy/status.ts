@@ -3,7 +3,7 @@ import { type BackendRelease, type Deployment, EXIT, oneLine } from '@flotilla/s
 import { CliError } from '../../../cli-error.ts';
 import type { ApiContext } from '../../../command-base/index.ts';
 import { FLOTILLA } from '../../../invocation.ts';
-import { type Column, localTime, remark, renderList, show, showDone } from '../../../output/index.ts';
+import { backendName, type Column, localTime, remark, renderList, show, showDone } from '../../../output/index.ts';
 import { LeaseLedger } from './lease-ledger.ts';
 import { readReleases, unlessTooOld } from './log-ledger.ts';
 
@@ -29,7 +29,7 @@ export async function showStatus({ client, format }: ApiContext, pool: string): 
   const releaseOf = ({ release, installedBy }: BackendRelease): string =>
     release === 'previous' && installedBy !== undefined && latest?.status === 'deployed' ? 'new' : release;
   for (const [release, group] of Map.groupBy(releases, releaseOf))
-    show(`${release} release: ${group.map(({ backend }) => backend).join(', ')}`);
+    show(`${release} release: ${group.map(({ backend }) => backendName({ pool, backend })).join(', ')}`);
   const { items } = await client.get('GET /v1/problems');
   if (!items.some(({ code, subject }) => code === 'deployment-failed' && subject === pool)) return;
   remark(`Repeat it with a fix or the previous release.
