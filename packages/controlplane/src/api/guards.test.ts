@@ -173,13 +173,13 @@ it('tolerates malformed status responses from a peer', async () => {
     () => null,
   );
   try {
-    payload = { ready: 'yes', connections: 'many', activeRevision: -1, appliedIndex: 1.5, reasons: 7 };
+    payload = { ready: 'yes', connections: 'many', appliedIndex: 1.5, reasons: 7 };
     await peers.refresh();
-    const nothing = { ready: false, connections: 0, activeRevision: 0, appliedIndex: 0 };
+    const nothing = { ready: false, connections: 0, appliedIndex: 0 };
     expect(peers.view('n9')).toMatchObject({ ...nothing, reachable: true, reasons: [] });
-    payload = { reasons: [null, { a: 1 }, 'starting'] };
+    payload = { connections: -1, reasons: [null, { a: 1 }, 'starting'] };
     await peers.refresh();
-    expect(peers.view('n9').reasons).toEqual(['null', '[object Object]', 'starting']);
+    expect(peers.view('n9')).toMatchObject({ connections: 0, reasons: ['null', '[object Object]', 'starting'] });
   } finally {
     peers.close();
     fakePeer.close();
