@@ -41,17 +41,15 @@ async function run(code: number, ...args: string[]): Promise<string> {
 
 const idOf = (address: string): string => address.replaceAll(/[.:]/g, '-');
 
-it.each(['apps', 'status', 'health', 'history', 'events'])(
-  'limits `%s` to the app with a name or host',
-  async (command) => {
-    for (const name of NAMES) {
-      const text = await run(0, command, name);
-      expect(text).toContain('shop');
-      expect(text).not.toContain('blog');
-    }
-    expect(await run(1, command, 'nothing.test')).toContain('no app has the name or host nothing.test');
-  },
-);
+it.each(['apps', 'status', 'health', 'history'])('limits `%s` to the app with a name or host', async (command) => {
+  for (const name of NAMES) {
+    const text = await run(0, command, name);
+    expect(text).toContain('shop');
+    // The status lists all problems of the cluster.
+    expect(text).not.toMatch(command === 'status' ? /^(blog|hosts.*blog)/m : /blog/);
+  }
+  expect(await run(1, command, 'nothing.test')).toContain('no app has the name or host nothing.test');
+});
 
 it('shows the problems and failures of one app, with the address of its backend', async () => {
   await new Promise((resolve) =>
@@ -59,14 +57,10 @@ it('shows the problems and failures of one app, with the address of its backend'
       response.resume().on('end', resolve),
     ),
   );
-  await waitFor('the problem of blog', async () =>
-    (await node.run('problems', 'blog.test')).stdout.includes('pool-down'),
-  );
+  await waitFor('the problem of blog', async () => (await node.run('problems')).stdout.includes('pool-down'));
   const status = await run(0, 'status', 'blog');
   expect(status).toMatch(new RegExp(`pool-down[^]*blog +${dead} +down`));
   expect(status).not.toContain(`blog/${idOf(dead)}`);
-  expect(await run(0, 'problems', 'shop')).toContain('OK');
-  expect(await run(0, 'status', 'shop')).toContain('The cluster has other problems');
   for (const args of [['--app', 'blog'], ['--app', 'blog.test'], ['blog']])
     expect(await run(0, 'failures', ...args)).toContain('GET blog.test/');
   expect(await run(0, 'failures', '--app', 'shop')).toContain('none found');
@@ -99,9 +93,25 @@ it('changes a backend that is named by its address, unless two pools have it', a
   expect(await run(0, ...deploy)).toContain('twin/b1');
 });
 
+it('follows the routes of an app to a pool that it does not own, and deploys only its own', async () => {
+  const pool = { health: { protocol: 'none' }, backends: [{ id: 'b1', address: live }] };
+  expect((await node.call('PUT', '/v1/pools/common', { body: { name: 'common', ...pool } })).status).toBeLessThan(300);
+  const login = { type: 'forward-auth', pool: 'portal-auth', path: '/verify' };
+  const pools = [{ name: 'portal-auth', ...pool }];
+  await put('portal', { hosts: ['portal.test'], routes: [{ pool: 'common' }], filters: [login], pools });
+  expect(await run(0, 'health', 'portal')).toMatch(/^common +b1 /m);
+  for (const name of ['portal', 'portal.test'])
+    expect(await run(64, 'deploy', name, '--', 'true')).toContain('app portal uses common');
+  await put('store', { hosts: ['store.test'], routes: [{ pool: 'web-v1' }], pools: [{ name: 'web-v1', ...pool }] });
+  expect(await run(0, 'deploy', 'store', '--min-in-service', '0', '--watch', '1s', '--', 'true')).toContain(
+    'web-v1/b1',
+  );
+});
+
 it('closes, rolls back and deletes an app that is named by its host', async () => {
   await put('wiki', { hosts: ['wiki.test'], backends: [live] });
   await put('wiki', { hosts: ['wiki.test'], backends: [dead] });
+  expect(await run(64, 'maintenance', 'wiki')).toContain('--app wiki');
   expect(await run(0, 'maintenance', 'wiki.test')).toContain('app wiki responds with 503');
   expect(await run(0, 'maintenance', '--app', 'wiki.test', '--end')).toContain('no longer');
   expect(await run(0, 'rollback', 'wiki.test')).toContain('restored app wiki');
@@ -124,5 +134,6 @@ it('finds a certificate by its host, and replaces it only with one for the same 
   expect(await run(0, 'certs', 'put', 'shop.test', both)).toContain('certificate both');
   expect(await run(64, 'certs', 'put', 'shop.test', await fileFor('shop.test'))).toContain('shop.test has: both');
   expect(await run(0, 'certs', 'list', 'shop')).toMatch(/^both /m);
+  expect(await run(1, 'certs', 'renew', 'shop.test')).toContain('certs put both');
   expect(await run(1, 'certs', 'renew', 'blog.test')).toContain('there is no certificate named or for "blog.test"');
 });

@@ -34,11 +34,9 @@ export async function findApp(client: ApiClient, target: string, query: Query = 
   return existingApp(items, target);
 }
 
-/** Subjects of problems and events are names, optionally after their kind, as in `shop/b1` or `pool shop`. */
-export function isAboutApp({ name, hosts, pools, certificates }: AppSummary, subject: string): boolean {
-  const names = [name, ...hosts.map(({ host }) => host), ...pools, ...certificates];
-  return names.includes(subject.replace(/^(app|pool|backend|certificate) |\/.*$/g, ''));
-}
+/** An app can send requests to a pool of the cluster, and own one that only its filters use. */
+export const usesPool = ({ pools, routedPools = [] }: AppSummary, pool: string): boolean =>
+  pools.includes(pool) || routedPools.includes(pool);
 
 /** A name is not looked up, because a rollback can restore an app that was deleted. */
 export async function findAppName(client: ApiClient, target: string): Promise<string> {

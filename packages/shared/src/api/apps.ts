@@ -32,6 +32,7 @@ const summaryFields = {
   name: string(),
   hosts: array(object(hostFields)),
   pools: strings(),
+  routedPools: optional(strings('The pools to which its routes send requests, also those that it does not own.')),
   certificates: strings(),
   listener: nullable(string(), 'The listener that the app has to itself.'),
   backends: object({ up: integer('Enabled, and not found down.'), total: integer() }),

@@ -15,7 +15,7 @@ import { type ApiClient, joinQueries } from '../../client/index.ts';
 import { apiCommand, apiContext, waitOption } from '../../command-base/index.ts';
 import { readText } from '../../files.ts';
 import { confirmAffected, type GuardOptions, guardQuery, showWritten, withGuardOptions } from '../../guards/index.ts';
-import { examples } from '../../invocation.ts';
+import { examples, FLOTILLA } from '../../invocation.ts';
 import { certificateText, colors, remark, renderList, show, showDone, showStep } from '../../output/index.ts';
 import { findCertificates } from './find.ts';
 
@@ -171,8 +171,12 @@ export function renewCommand(): Command {
       const { client, format } = apiContext(command);
       const found = await findCertificates(client, target);
       const ordered = found.filter(({ acme }) => acme !== undefined);
-      // For an upload, the API explains why it cannot be ordered.
-      const chosen = ordered.length > 0 ? ordered : found;
+      // For an upload that is named exactly, the API explains why it cannot be ordered.
+      const chosen = ordered.length > 0 ? ordered : found.filter(({ name }) => name === target);
+      if (chosen.length === 0) {
+        const advice = `to replace it, run: ${FLOTILLA} certs put ${found[0]?.name} FILE`;
+        throw new CliError(EXIT.failure, `the certificate for ${oneLine(target)} was uploaded; ${advice}`);
+      }
       const print = chosen.length > 1 ? showStep : showDone;
       for (const { name } of chosen) {
         const { body } = await client.call('POST /v1/acme/certificates/:name/renew', { params: { name } });

@@ -10,7 +10,7 @@ import {
   type StickySession,
   groupProblems,
 } from '@flotilla/shared';
-import { appArgument, appFields, findApp, isAboutApp } from '../../apps/index.ts';
+import { appArgument, appFields, findApp, usesPool } from '../../apps/index.ts';
 import { type ApiClient, ApiError, LOCAL_READ, type MayLack } from '../../client/index.ts';
 import { apiCommand, apiContext, type ApiContext, numberBetween, showAddresses } from '../../command-base/index.ts';
 import { examples, FLOTILLA } from '../../invocation.ts';
@@ -137,7 +137,7 @@ function healthCommand(): Command {
       const query = options.local ? LOCAL_READ : {};
       const app = target === undefined ? null : await findApp(client, target, query);
       const health = await client.get('GET /v1/health', { query });
-      const items = health.items.filter(({ pool }) => app === null || app.pools.includes(pool));
+      const items = health.items.filter(({ pool }) => app === null || usesPool(app, pool));
       await showAddresses(context);
       show(renderList(format, { value: { ...health, items }, rows: items, columns: HEALTH_COLUMNS }));
     })
@@ -206,16 +206,13 @@ async function showAppStatus(context: ApiContext, target: string): Promise<void>
   const { client, format } = context;
   const app = await findApp(client, target, LOCAL_READ);
   const { items } = await client.get('GET /v1/health', { query: LOCAL_READ });
-  const health = items.filter(({ pool }) => app.pools.includes(pool));
-  const { list, gap } = await findProblems(client);
-  const all = list?.items ?? [];
-  const problems = all.filter(({ subject }) => isAboutApp(app, subject));
+  const health = items.filter(({ pool }) => usesPool(app, pool));
+  const found = await findProblems(client);
   await showAddresses(context);
-  show(renderRecord(format, { ...app, health, problems }, appFields(app)));
+  show(renderRecord(format, { ...app, health, ...(found.list && { problems: found.list }) }, appFields(app)));
   if (format !== 'table') return;
-  for (const group of groupProblems(problems)) show(problemText(group, LISTED_PROBLEMS_COUNT));
-  if (all.length > problems.length) show(`The cluster has other problems. To list them: ${FLOTILLA} problems`);
-  if (gap !== null) show(colors.dim(oneLine(`problems may be missing: ${gap}`)));
+  // An app also depends on nodes, listeners and shared certificates, so none of the cluster's problems is left out.
+  await showProblems(client, found, await client.get('GET /v1/status'));
   if (health.length > 0) show(`\n${renderList(format, { value: null, rows: health, columns: HEALTH_COLUMNS })}`);
 }
 

@@ -1,15 +1,14 @@
 /** `flotilla events`: what has happened in a period of the past week. */
 import type { Command } from 'commander';
 import { type ApiResponse, EXIT, type JournalEntry, oneLine } from '@flotilla/shared';
-import { appArgument, findApp, isAboutApp } from '../../apps/index.ts';
 import { CliError } from '../../cli-error.ts';
-import { ApiError, LOCAL_READ } from '../../client/index.ts';
+import { ApiError } from '../../client/index.ts';
 import {
   apiCommand,
   apiContext,
   numberBetween,
-  periodOf,
   type PeriodOptions,
+  periodOf,
   showAddresses,
 } from '../../command-base/index.ts';
 import { examples, FLOTILLA } from '../../invocation.ts';
@@ -27,7 +26,6 @@ const TOPIC_NAMES: Readonly<Record<string, string>> = {
 export function registerEvents(program: Command): void {
   program.addCommand(
     apiCommand('events', 'List the events, problems and changes of the past week')
-      .addArgument(appArgument())
       .option('--since <time>', 'start of the period, e.g. 2h, 7d, 22:00 or 2026-01-31T09:00Z', '24h')
       .option('--until <time>', 'end of the period (default: now)')
       .option('--limit <n>', 'maximum number of results (default: 200)', numberBetween(1, 1_000))
@@ -41,22 +39,16 @@ Times without a zone are in the zone of this machine. A date without a time is m
   );
 }
 
-async function runEvents(
-  target: string | undefined,
-  options: PeriodOptions & { readonly limit?: number },
-  command: Command,
-): Promise<void> {
+async function runEvents(options: PeriodOptions & { readonly limit?: number }, command: Command): Promise<void> {
   const context = apiContext(command);
   const { client, format } = context;
   const period = periodOf(options);
   const query = { ...period, limit: options.limit };
-  const app = target === undefined ? null : await findApp(client, target, LOCAL_READ);
-  const journal = await client.get('GET /v1/journal', { query }).catch((error: unknown) => {
+  await showAddresses(context);
+  const found = await client.get('GET /v1/journal', { query }).catch((error: unknown) => {
     if (!(error instanceof ApiError && error.status === 404)) throw error;
     throw new CliError(EXIT.failure, `this node's version keeps no journal. Upgrade it, or run: ${FLOTILLA} audit`);
   });
-  const found = { ...journal, items: journal.items.filter(({ subject }) => app === null || isAboutApp(app, subject)) };
-  await showAddresses(context);
   if (format !== 'table') show(renderValue(format, found));
   else if (found.items.length > 0) show(found.items.map(lineOf).join('\n'));
   else remark(`nothing was recorded from ${localTime(period.since ?? 0)} to ${localTime(period.until ?? Date.now())}`);

@@ -1,9 +1,7 @@
 /** `flotilla problems`: what is wrong now. Its first line and its exit code are those of a Nagios plug-in. */
 import type { Command } from 'commander';
 import { type ApiResponse, groupProblems, oneLine, PROBLEM_SEVERITIES, worstSeverity } from '@flotilla/shared';
-import { appArgument, findApp, isAboutApp } from '../../apps/index.ts';
 import { CliError } from '../../cli-error.ts';
-import { type ApiClient, LOCAL_READ } from '../../client/index.ts';
 import { apiCommand, apiContext, showAddresses } from '../../command-base/index.ts';
 import { examples, FLOTILLA } from '../../invocation.ts';
 import { incompleteReason, type OutputFormat, problemsError, problemText, showDone } from '../../output/index.ts';
@@ -20,15 +18,13 @@ interface Options {
 
 export function registerProblems(program: Command): void {
   const command = apiCommand('problems', 'List what is wrong now, with an exit code for cron and Nagios')
-    .addArgument(appArgument())
     .option('-q, --quiet', 'print nothing if the exit code is 0')
     .action(runProblems)
     .addHelpText(
       'after',
       `${examples('problems', 'problems --quiet', 'problems --output json')}
 Exit codes: 0 no problems or only planned work, 1 warnings, 2 critical problems, 3 unknown. The state is unknown after
-any error, and if the list is incomplete and has no critical problem. With an app, the list has only the problems of
-its hosts, pools and certificates, and not those of the nodes.
+any error, and if the list is incomplete and has no critical problem.
 `,
     );
   // Commander reports all usage errors through this method. Nagios would not understand their usual exit code.
@@ -39,14 +35,10 @@ its hosts, pools and certificates, and not those of the nodes.
   program.addCommand(command);
 }
 
-async function runProblems(
-  app: string | undefined,
-  { quiet = false, output }: Options,
-  command: Command,
-): Promise<void> {
+async function runProblems({ quiet = false, output }: Options, command: Command): Promise<void> {
   try {
     const context = apiContext(command);
-    const list = await readProblems(context.client, app);
+    const list = await context.client.get('GET /v1/problems');
     const state = stateOf(list);
     process.exitCode = EXIT_CODES[state];
     if (quiet && state === 'ok') return;
@@ -59,13 +51,6 @@ async function runProblems(
     showUnknown(output, problemsError(error));
     process.exitCode = EXIT_CODES.unknown;
   }
-}
-
-async function readProblems(client: ApiClient, target: string | undefined): Promise<List> {
-  const list = await client.get('GET /v1/problems');
-  if (target === undefined) return list;
-  const app = await findApp(client, target, LOCAL_READ);
-  return { ...list, items: list.items.filter(({ subject }) => isAboutApp(app, subject)) };
 }
 
 function stateOf({ items, isComplete }: List): State {

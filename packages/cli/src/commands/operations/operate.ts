@@ -1,6 +1,6 @@
 /** Commands that operate a running cluster: `drain`, `undrain`, `maintenance`, `transfer` and `backup`. */
 import type { Command } from 'commander';
-import { type Config, type DrainStatus, errorText, EXIT } from '@flotilla/shared';
+import { type Config, type DrainStatus, errorText, EXIT, oneLine } from '@flotilla/shared';
 import { appOption, loadOperateApp } from '../../apps/index.ts';
 import { CliError } from '../../cli-error.ts';
 import { type ApiClient, ApiError, type MayLack, mayStop, stopText } from '../../client/index.ts';
@@ -159,7 +159,7 @@ async function endDrain(client: ApiClient, id: string): Promise<{ readonly body:
 
 function maintenanceCommand(): Command {
   return apiCommand('maintenance', 'Stop all requests to a backend or an app, including those of sticky sessions')
-    .argument('[target]', 'backend (api/b1 or 10.0.0.11:8082) or app (name or host)')
+    .argument('[target]', 'backend (api/b1 or 10.0.0.11:8082) or host of an app')
     .addOption(appOption('respond to all requests of this app with 503 and a page').conflicts(['wait', 'timeout']))
     .option('--end', 'return the backend or the app to service')
     .option('--wait', 'wait until no node has work open at the backend, or with --end, until all use it')
@@ -172,6 +172,9 @@ function maintenanceCommand(): Command {
           throw new CliError(EXIT.usage, 'name either a backend as POOL/BACKEND, or an app');
         if (app === undefined && isBackend(name))
           return changeBackend(apiContext(command), name, end === true ? 'enabled' : 'maintenance', options);
+        // A pool or a node can have the name of an app, and a forgotten `/b1` must not close a site.
+        if (app === undefined && !name.includes('.'))
+          throw new CliError(EXIT.usage, `name a backend as POOL/BACKEND, or an app with --app ${oneLine(name)}`);
         if (options.wait) throw new CliError(EXIT.usage, '--wait is for backends, which are named as POOL/BACKEND');
         return (await loadOperateApp()).setAppMaintenance(apiContext(command), name, end !== true);
       },

@@ -1,6 +1,7 @@
 /** Describes apps for the API. Everything but their versions is derived from the live resources. */
 import { hash } from 'node:crypto';
 import { type AppDetail, type AppSummary, isInService } from '@flotilla/shared';
+import { poolsOf } from '@flotilla/shared/apps';
 import { slicer } from '../../node/slicer.ts';
 import { backendKey, DigestCache, type ReadonlyState } from '../../state-machine/index.ts';
 import { byCodeUnit } from '../../state/table.ts';
@@ -47,6 +48,7 @@ function summaryOf(state: ReadonlyState, row: AppRow, { routes, node, deployment
   const hosts = [...new Set([...appOf(version).hosts.filter((host) => owned.includes(host)), ...owned])];
   const pools = namesIn(row.owns, 'pool').flatMap((name) => state.pools.get(name) ?? []);
   const keys = pools.flatMap((pool) => backendIds(state, pool).map((id) => backendKey(pool.name, id)));
+  const ownRoutes = hosts.flatMap((host) => routes.get(host) ?? []).flatMap((origin) => origin.routes);
   const isUp = (key: string): boolean => {
     const config = state.backends.get(key)?.config;
     return (
@@ -59,10 +61,11 @@ function summaryOf(state: ReadonlyState, row: AppRow, { routes, node, deployment
     name: row.name,
     hosts: hosts.map((host) => ({ host, url: urlOf(node, routes.get(host) ?? []) })),
     pools: pools.map(({ name }) => name),
+    routedPools: [...new Set(ownRoutes.flatMap(poolsOf))],
     certificates: namesIn(row.owns, 'certificate').filter((name) => state.certificates.has(name)),
     listener: namesIn(row.owns, 'listener').find((name) => state.listeners.has(name)) ?? null,
     backends: { up: keys.filter(isUp).length, total: keys.length },
-    isInMaintenance: isClosed(hosts.flatMap((host) => routes.get(host) ?? []).flatMap((origin) => origin.routes)),
+    isInMaintenance: isClosed(ownRoutes),
     isEdited: isEdited(state, routes, row),
     ...(deployment && { deployment: viewOf(state, deployment) }),
     ...{ revision, at, author },

@@ -2,7 +2,8 @@
 import { constants } from 'node:os';
 import { type Command, Option } from 'commander';
 import { EXIT } from '@flotilla/shared';
-import { findApp } from '../../../apps/index.ts';
+import { findApp, findAppIfAny } from '../../../apps/index.ts';
+import type { ApiClient } from '../../../client/index.ts';
 import { CliError } from '../../../cli-error.ts';
 import {
   apiCommand,
@@ -36,7 +37,7 @@ export function registerDeploy(program: Command): void {
     'deploy',
     'Run a command for each server of a pool in turn, and stop if the new release is worse',
   )
-    .argument('<pool>', 'name of the pool, or a host of its app')
+    .argument('<pool>', 'name of the pool, or the name or a host of its app')
     .argument('[command...]', 'command that updates and restarts one backend, after --')
     .option('--min-in-service <count>', 'backends that must stay in service in each pool', wholeNumber, 1)
     .option(
@@ -84,7 +85,7 @@ async function runDeploy(
   if (deploys && args.length === 0) command.error("error: missing required argument 'command'");
   if (!deploys && args.length > 0) command.error('error: --status and --forget take no command');
   const context = apiContext(command);
-  const pool = target.includes('.') ? await poolOfHost(context, target) : target;
+  const pool = await findPool(context, target);
   await showAddresses(context);
   if (!deploys) return (options.status === true ? showStatus : forget)(context, pool);
   const hasOwnTimeout = command.getOptionValueSource('timeout') !== 'default';
@@ -98,11 +99,21 @@ async function runDeploy(
   );
 }
 
-async function poolOfHost({ client }: ApiContext, host: string): Promise<string> {
-  const { name, pools } = await findApp(client, host);
-  const [pool, ...others] = pools;
-  if (pool !== undefined && others.length === 0) return pool;
-  throw new CliError(EXIT.usage, `name one of the pools of app ${name}: ${pools.join(', ') || 'it has none'}`);
+/** The name of a pool keeps its meaning. An app stands for a pool only if it sends all requests there, and owns it. */
+async function findPool({ client }: ApiContext, target: string): Promise<string> {
+  const app = await (target.includes('.') ? findApp : findAppIfAny)(client, target);
+  if (app === undefined || app.pools.includes(target) || (await isPool(client, target))) return target;
+  const { name, pools, routedPools } = app;
+  const [pool, ...others] = routedPools ?? [];
+  if (pool !== undefined && others.length === 0 && pools.includes(pool)) return pool;
+  throw new CliError(
+    EXIT.usage,
+    `name the pool to deploy; app ${name} uses ${(routedPools ?? pools).join(', ') || 'none'}`,
+  );
+}
+
+async function isPool(client: ApiClient, name: string): Promise<boolean> {
+  return (await client.get('GET /v1/topology')).pools.some((pool) => pool.name === name);
 }
 
 async function idIn({ client }: ApiContext, pool: string, backend: string): Promise<string> {

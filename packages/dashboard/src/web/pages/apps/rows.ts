@@ -24,13 +24,17 @@ function concerns(problem: Problem, app: AppSummary, certificates: readonly stri
   if (HOST_CODES.includes(code)) return app.hosts.some(({ host }) => host === subject);
   if (code.startsWith('certificate-')) return certificates.includes(subject);
   if (code === 'listener-failing') return subject === app.listener;
-  return app.pools.includes(poolOf(problem) ?? '');
+  return [...app.pools, ...(app.routedPools ?? [])].includes(poolOf(problem) ?? '');
 }
 
-function stateOf({ isInMaintenance, pools, backends: { up, total } }: AppSummary, problems: readonly Problem[]): State {
+function stateOf(app: AppSummary, problems: readonly Problem[]): State {
+  const { isInMaintenance, pools, routedPools = [] } = app;
+  const { up, total } = app.backends;
   if (isInMaintenance) return { tone: 'quiet', word: 'maintenance' };
   // Backends can pass their checks while requests fail.
   if (problems.some(({ code }) => code === 'site-failing')) return { tone: 'bad', word: 'clients fail' };
+  // The counts cover only the app's own pools.
+  if (routedPools.some((pool) => !pools.includes(pool))) return { tone: 'quiet', word: 'shared pool' };
   if (total === 0) return { tone: pools.length === 0 ? 'quiet' : 'bad', word: 'no backends' };
   return { tone: up === 0 ? 'bad' : up < total ? 'warn' : 'good', word: `${figure(up)} of ${figure(total)} up` };
 }
