@@ -212,6 +212,7 @@ async function showAppStatus(context: ApiContext, target: string): Promise<void>
   show(renderRecord(format, { ...app, health, ...(found.list && { problems: found.list }) }, appFields(app)));
   if (format !== 'table') return;
   // An app also depends on nodes, listeners and shared certificates, so none of the cluster's problems is left out.
+  if (found.list?.items.length) show('\nProblems of the whole cluster:');
   await showProblems(client, found, await client.get('GET /v1/status'));
   if (health.length > 0) show(`\n${renderList(format, { value: null, rows: health, columns: HEALTH_COLUMNS })}`);
 }

@@ -16,7 +16,7 @@ import {
   showAddresses,
   wholeNumber,
 } from '../../../command-base/index.ts';
-import { examples } from '../../../invocation.ts';
+import { examples, FLOTILLA } from '../../../invocation.ts';
 import { FAILOVER } from '../../../limits.ts';
 import { withProbeOptions } from '../../../releases/index.ts';
 import { report } from '../../../report.ts';
@@ -103,13 +103,12 @@ async function runDeploy(
 async function findPool({ client }: ApiContext, target: string): Promise<string> {
   const app = await (target.includes('.') ? findApp : findAppIfAny)(client, target);
   if (app === undefined || app.pools.includes(target) || (await isPool(client, target))) return target;
-  const { name, pools, routedPools } = app;
-  const [pool, ...others] = routedPools ?? [];
+  // Nodes up to 0.8.0 do not list the routed pools.
+  const { name, pools, routedPools = [] } = app;
+  const [pool, ...others] = routedPools;
   if (pool !== undefined && others.length === 0 && pools.includes(pool)) return pool;
-  throw new CliError(
-    EXIT.usage,
-    `name the pool to deploy; app ${name} uses ${(routedPools ?? pools).join(', ') || 'none'}`,
-  );
+  const hint = pool === undefined ? `see: ${FLOTILLA} get app ${name}` : `app ${name} uses ${routedPools.join(', ')}`;
+  throw new CliError(EXIT.usage, `name the pool to deploy; ${hint}`);
 }
 
 async function isPool(client: ApiClient, name: string): Promise<boolean> {

@@ -34,7 +34,7 @@ function stateOf(app: AppSummary, problems: readonly Problem[]): State {
   // Backends can pass their checks while requests fail.
   if (problems.some(({ code }) => code === 'site-failing')) return { tone: 'bad', word: 'clients fail' };
   // The counts cover only the app's own pools.
-  if (routedPools.some((pool) => !pools.includes(pool))) return { tone: 'quiet', word: 'shared pool' };
+  if (up === total && routedPools.some((pool) => !pools.includes(pool))) return { tone: 'quiet', word: 'shared pool' };
   if (total === 0) return { tone: pools.length === 0 ? 'quiet' : 'bad', word: 'no backends' };
   return { tone: up === 0 ? 'bad' : up < total ? 'warn' : 'good', word: `${figure(up)} of ${figure(total)} up` };
 }
