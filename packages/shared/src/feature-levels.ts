@@ -267,7 +267,7 @@ export const FEATURE_LEVELS = [
       discoveryFailures: 'Nodes tell the leader about each failed connection to a backend from DNS.',
     },
     shims: [],
-    fallbacks: [],
+    fallbacks: ['cli/src/commands/operations/deploy/command.ts'],
   },
   {
     level: 11,
