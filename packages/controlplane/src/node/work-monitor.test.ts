@@ -78,6 +78,13 @@ it('names successors for a node that stays cut off, without withdrawing it', () 
   expect(work.isWithdrawn).toBe(false);
 });
 
+it('does not take the silence that follows each stall of its own thread for a lost quorum', () => {
+  const { own, run } = fixture();
+  own.quorum = false;
+  expect(run(7_000, { stepMs: 700 })).toEqual(['cut-off']);
+  expect(run(3_000)).toEqual(['cut-off', 'n2']);
+});
+
 it('reports a blocked log only if entries wait while the thread runs and nothing is committed', () => {
   const { own, run } = fixture();
   expect(run(10_000)).toEqual(['working']);

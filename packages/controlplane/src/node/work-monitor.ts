@@ -89,8 +89,9 @@ export class WorkMonitor {
   /** Must be called every `WORK_CHECK_MS`. */
   update(nowMs: number): void {
     const { quorum, commit, lastIndex, applied, disk, isDiskHung = false } = this.#sources.status();
-    // A thread that did not run could not see progress, so a long gap counts like a short one.
-    const stepMs = Math.max(0, Math.min(nowMs - this.#updatedMs, 2 * WORK_CHECK_MS));
+    // A thread that did not run could neither send heartbeats nor see progress, so a long gap proves nothing.
+    const gapMs = Math.max(0, nowMs - this.#updatedMs);
+    const stepMs = gapMs > 2 * WORK_CHECK_MS ? 0 : gapMs;
     this.#updatedMs = nowMs;
     const isWaiting = quorum && lastIndex > commit && commit === this.#commit;
     this.#uncommittedForMs = isWaiting ? this.#uncommittedForMs + stepMs : 0;
