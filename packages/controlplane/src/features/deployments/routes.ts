@@ -10,7 +10,7 @@ import type { ClusterHost, Draft } from '../../host/cluster-host.ts';
 import { backendKey, type ReadonlyState } from '../../state-machine/index.ts';
 import { needLevel } from '../configuration/index.ts';
 import { failedDeployments } from './findings.ts';
-import { BACKEND_FIELDS, END_FIELDS, START_FIELDS } from './state/index.ts';
+import { BackendSchema, EndSchema, StartSchema } from './state/commands.ts';
 import { idOf, openRows, releasesWhere, viewOf } from './state/reads.ts';
 import type { DeploymentRow } from './state/tables.ts';
 
@@ -67,7 +67,7 @@ export function deploymentRoutes(app: FastifyInstance, context: ApiContext): voi
   addRoute(
     app,
     'POST /v1/deployments',
-    write('Internal: record the start of `flotilla deploy`', { body: closed(START_FIELDS) }),
+    write('Internal: record the start of `flotilla deploy`', { body: StartSchema }),
     async (request) => viewById(context.host(), (await propose(request, { type: 'deployment.start' })).index),
   );
   addRoute(
@@ -75,7 +75,7 @@ export function deploymentRoutes(app: FastifyInstance, context: ApiContext): voi
     'POST /v1/deployments/:id/end',
     write('Internal: record the end of `flotilla deploy`', {
       params: closed({ id: Type.Integer({ minimum: 0 }) }),
-      body: closed(END_FIELDS),
+      body: EndSchema,
     }),
     async (request) => {
       const { id } = request.params as { id: number };
@@ -109,7 +109,7 @@ export function deploymentRoutes(app: FastifyInstance, context: ApiContext): voi
     'PATCH /v1/pools/:pool/backends/:name/release',
     write('Internal: record which release a backend has', {
       params: closed({ pool: idParameter, name: idParameter }),
-      body: closed(BACKEND_FIELDS),
+      body: BackendSchema,
     }),
     async (request) => {
       const { pool, name: backend } = request.params as { pool: string; name: string };

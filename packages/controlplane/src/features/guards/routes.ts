@@ -16,13 +16,10 @@ import {
 } from '../configuration/index.ts';
 import { compiledRoute } from '../configuration/state/index.ts';
 import { lostFailover } from '../sites/index.ts';
-import type { GuardShift } from './state/commands.ts';
-import { SHIFT_FIELDS } from './state/index.ts';
+import { type ShiftRequest, ShiftSchema } from './state/commands.ts';
 import { shifted, WHOLE_PERCENT } from './state/shift-steps.ts';
 import { latestShift, planShift, selectedRoutes } from './state/shift.ts';
 import type { GuardRow } from './state/tables.ts';
-
-type ShiftRequest = Pick<GuardShift, keyof typeof SHIFT_FIELDS>;
 
 const tags = ['configuration'];
 const params = closed({ revision: Type.Integer({ minimum: 0 }) });
@@ -84,7 +81,7 @@ export function guardRoutes(
         tags,
         summary: 'Move the traffic of routes to another pool in steps, each under a guard',
         querystring: withGuardParameters(NoQuery),
-        body: closed(SHIFT_FIELDS),
+        body: ShiftSchema,
       },
     },
     async (request) => {
@@ -122,7 +119,7 @@ export function guardRoutes(
 
 function planRoute(app: FastifyInstance, context: NodeServices['api']): void {
   const summary = 'Which routes a shift would move, and from which pool; this changes nothing';
-  const schema = { tags, summary, querystring: NoQuery, body: closed(SHIFT_FIELDS) };
+  const schema = { tags, summary, querystring: NoQuery, body: ShiftSchema };
   addRoute(app, 'POST /v1/shifts/plan', { config: { role: 'admin' }, schema }, async (request, reply) => {
     const { state } = await fresh(context, request, reply);
     const shift = request.body as ShiftRequest;

@@ -14,9 +14,9 @@ import { ISOLATION_MIN_COUNT } from '../../state/limits.ts';
 import type { Opinion } from './opinion.ts';
 import type { Prober } from './prober.ts';
 import { checkId } from './state/checks.ts';
+import type { Reach } from './state/commands.ts';
 import { isOnlyBusy, OBSERVERS_MAX_COUNT, observes } from './state/observer-sets.ts';
 import { storedReach } from './state/reads.ts';
-import type { Reach } from './state/tables.ts';
 import { detectionLagMs } from './state/unreachable-pools.ts';
 import type { ProbeResult, ProbeTarget } from './target.ts';
 

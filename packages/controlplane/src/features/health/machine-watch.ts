@@ -9,7 +9,7 @@ import { TCP_CHECK } from './connection-check.ts';
 import { OBSERVE_BATCH_MAX, OBSERVE_BATCH_MS } from './limits.ts';
 import { Prober } from './prober.ts';
 import { probe } from './probe.ts';
-import type { MachineObservationInput } from './state/commands.ts';
+import type { ObserveMachines } from './state/commands.ts';
 import { MACHINE_TAG } from './state/machine-tag.ts';
 import { machineAddress, machineOf } from './state/machines.ts';
 import { observes } from './state/observer-sets.ts';
@@ -156,7 +156,7 @@ export class MachineWatch {
     if (mayReport) this.reconcile(RETRY_MS);
   }
 
-  #unreported(): MachineObservationInput[] {
+  #unreported(): ObserveMachines['observations'] {
     const { state, nodeId } = this.#host;
     const stored = (machine: string) => state.machines.get(machine)?.observations.find(({ node }) => node === nodeId);
     return this.#prober

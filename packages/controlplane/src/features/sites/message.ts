@@ -6,7 +6,7 @@
 import { canonicalIp, SITE_ADDRESSES_MAX_COUNT } from '@flotilla/shared/schema';
 import { Ajv, type ValidateFunction } from 'ajv';
 import Type, { type Static, type TSchema } from 'typebox';
-import { drainFields } from './state/index.ts';
+import { DrainSchema } from './state/index.ts';
 
 const list = <T extends TSchema>(item: T) => Type.Unsafe<readonly Static<T>[]>(Type.Array(item));
 const map = <T extends TSchema>(value: T) =>
@@ -63,7 +63,7 @@ const GossipSchema = Type.Object({
   checks: list(Type.Object({ key: text, passedAgeMs: countOrNull, failedAgeMs: countOrNull })),
   /** When a site was last seen to be down for a `failover` name. */
   outages: list(Type.Object({ key: text, ageMs: count })),
-  drains: list(Type.Object(drainFields)),
+  drains: list(Type.Object(DrainSchema.properties)),
 });
 
 /** `delayMs` is the age of `gossip`, which the control thread builds ahead of requests. */

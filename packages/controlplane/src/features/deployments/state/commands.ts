@@ -1,30 +1,54 @@
 /** The log commands with which `flotilla deploy` keeps its record. The record of a shift follows from its guard. */
-import type { BackendRelease } from '@flotilla/shared';
+import { closed, type Given, id, oneOf } from '@flotilla/shared/schema';
+import Type, { type Static } from 'typebox';
+import { countField, textField } from '../../../state/command-schema.ts';
 import type { Envelope } from '../../../state/commands.ts';
 
-export interface DeploymentStart extends Envelope {
-  readonly type: 'deployment.start';
-  readonly pool: string;
-  /** The other pools that share a server with `pool`. */
-  readonly pools?: readonly string[];
-  readonly lock?: { readonly name: string; readonly token: number };
+const POOLS_MAX_COUNT = 1_000;
+const REASON_MAX_CHARS = 500;
+
+const reason = Type.String({ maxLength: REASON_MAX_CHARS });
+
+/** The API accepts the same fields as the commands. */
+export const StartSchema = closed({
+  pool: id('The pool that is deployed.'),
+  pools: Type.Optional(Type.Array(id('A pool that shares a server with it.'), { maxItems: POOLS_MAX_COUNT })),
+  lock: Type.Optional(closed({ name: textField, token: countField })),
   /** Records a shift that its probes have stopped before its first step. */
-  readonly refusedShift?: { readonly from: string; readonly reason: string };
+  refusedShift: Type.Optional(closed({ from: id('The pool that keeps the traffic.'), reason })),
+});
+export const EndSchema = closed({ status: oneOf(['deployed', 'rejected', 'unfinished']), reason });
+export const BackendSchema = closed({
+  deployment: Type.Optional(countField),
+  release: Type.Optional(oneOf(['previous', 'new', 'rejected'])),
+  pages: Type.Optional(reason),
+  hold: Type.Optional(
+    Type.Union([
+      closed({
+        enabledSince: Type.Number({ minimum: 0, maximum: Number.MAX_SAFE_INTEGER }),
+        wasDraining: Type.Boolean(),
+        isUntouched: Type.Boolean(),
+        failed: Type.String({ maxLength: 32 }),
+      }),
+      Type.Null(),
+    ]),
+  ),
+});
+
+export interface DeploymentStart extends Envelope, Given<Static<typeof StartSchema>> {
+  readonly type: 'deployment.start';
 }
 
-export interface DeploymentEnd extends Envelope {
+export interface DeploymentEnd extends Envelope, Given<Static<typeof EndSchema>> {
   readonly type: 'deployment.end';
   readonly id: number;
-  readonly status: 'deployed' | 'rejected' | 'unfinished';
-  readonly reason: string;
 }
 
 /** Changes the given fields of a backend's record. Without `deployment`, it changes only a record that exists. */
-export interface DeploymentBackend extends Envelope, Partial<Pick<BackendRelease, 'deployment' | 'release' | 'pages'>> {
+export interface DeploymentBackend extends Envelope, Given<Static<typeof BackendSchema>> {
   readonly type: 'deployment.backend';
   readonly pool: string;
   readonly backend: string;
-  readonly hold?: NonNullable<BackendRelease['hold']> | null;
 }
 
 /** A rollback has returned the traffic of a finished shift to its previous pool. */

@@ -1,7 +1,10 @@
 /** The log commands of guards. A guard starts with the field `guard` of a change, or with `guard.shift`. */
 import type { HarmKind } from '@flotilla/shared';
-import type { GUARD_DOUBTS, GuardSettings } from '@flotilla/shared/schema';
+import { closed, type Given, type GUARD_DOUBTS, type GuardSettings, id, since } from '@flotilla/shared/schema';
+import Type, { type Static } from 'typebox';
+import { textField } from '../../../state/command-schema.ts';
 import type { Envelope } from '../../../state/commands.ts';
+import { ACCEPTED_MAX_COUNT, SHIFT_STEPS_MAX_COUNT } from './limits.ts';
 import type { Baseline } from './tables.ts';
 
 interface ForGuard extends Envelope {
@@ -34,16 +37,31 @@ export interface GuardDecision<T> extends ForGuard {
   readonly type: T;
 }
 
-/** Selects the routes that have all of the given properties. `route` is a name or a host. */
-export interface GuardShift extends Envelope {
+/** Selects the routes that have all of the given properties. */
+export const ShiftSchema = closed({
+  listener: Type.Optional(id('Shift only routes of this listener.')),
+  route: Type.Optional({ ...textField, description: 'Shift only routes with this name or host.' }),
+  from: Type.Optional(id('Shift only routes with this pool.')),
+  to: id('The pool that gets the traffic.'),
+  steps: Type.Array(Type.Integer({ minimum: 1, maximum: 100 }), {
+    minItems: 1,
+    maxItems: SHIFT_STEPS_MAX_COUNT,
+    description: 'The percentages that the pool gets, one after the other.',
+  }),
+  accept: since(
+    10,
+    Type.Optional(
+      Type.Array(textField, {
+        maxItems: ACCEPTED_MAX_COUNT,
+        description: 'Intended changes of the new release: a path, or a value of `--accept` such as `4xx` or `all`.',
+      }),
+    ),
+  ),
+});
+export type ShiftRequest = Given<Static<typeof ShiftSchema>>;
+
+export interface GuardShift extends Envelope, ShiftRequest {
   readonly type: 'guard.shift';
-  readonly listener?: string;
-  readonly route?: string;
-  readonly from?: string;
-  readonly to: string;
-  readonly steps: readonly number[];
-  /** Requires feature level 10. */
-  readonly accept?: readonly string[];
   readonly guard: GuardSettings;
 }
 

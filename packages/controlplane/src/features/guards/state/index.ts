@@ -1,17 +1,11 @@
 /** Registers the tables and commands of guards with the replicated state machine. */
-import { closed, GUARD_DOUBTS, GuardSchema, HARM_KINDS, id, oneOf, since } from '@flotilla/shared/schema';
+import { closed, GUARD_DOUBTS, GuardSchema, HARM_KINDS, oneOf, since } from '@flotilla/shared/schema';
 import Type from 'typebox';
 import { commandSchema, countField, textField } from '../../../state/command-schema.ts';
 import type { StateFeature } from '../../../state/feature.ts';
 import { Table } from '../../../state/table.ts';
-import {
-  ACCEPTED_MAX_COUNT,
-  BASELINE_MAX_COUNT,
-  EVIDENCE_MAX_COUNT,
-  FAILURES_MAX_COUNT,
-  SHIFT_STEPS_MAX_COUNT,
-} from './limits.ts';
-import type { GuardsFeatureCommand } from './commands.ts';
+import { BASELINE_MAX_COUNT, EVIDENCE_MAX_COUNT, FAILURES_MAX_COUNT } from './limits.ts';
+import { type GuardsFeatureCommand, ShiftSchema } from './commands.ts';
 import { applyAbort, applyBaseline, applyConfirm, applyExpire, applyVerdict } from './decisions.ts';
 import { endRestoredGuards, isActive, restartWatches } from './lifecycle.ts';
 import { admitChange } from './overlaps.ts';
@@ -23,27 +17,6 @@ export { selectedRoutes } from './shift.ts';
 export { matchOf } from './shift-steps.ts';
 export type { GuardRow } from './tables.ts';
 export { GuardSupervisor } from './supervisor.ts';
-
-export const SHIFT_FIELDS = {
-  listener: Type.Optional(id('Shift only routes of this listener.')),
-  route: Type.Optional({ ...textField, description: 'Shift only routes with this name or host.' }),
-  from: Type.Optional(id('Shift only routes with this pool.')),
-  to: id('The pool that gets the traffic.'),
-  steps: Type.Array(Type.Integer({ minimum: 1, maximum: 100 }), {
-    minItems: 1,
-    maxItems: SHIFT_STEPS_MAX_COUNT,
-    description: 'The percentages that the pool gets, one after the other.',
-  }),
-  accept: since(
-    10,
-    Type.Optional(
-      Type.Array(textField, {
-        maxItems: ACCEPTED_MAX_COUNT,
-        description: 'Intended changes of the new release: a path, or a value of `--accept` such as `4xx` or `all`.',
-      }),
-    ),
-  ),
-};
 
 const seriesCounts = closed({ series: textField, requests: countField, errors: countField });
 const forGuard = { level: 6, schema: commandSchema({ revision: countField }) };
@@ -80,7 +53,11 @@ export const guardsState: StateFeature<GuardsFeatureCommand, GuardsTables> = {
     'guard.confirm': { ...forGuard, apply: applyConfirm },
     'guard.abort': { ...forGuard, apply: applyAbort },
     'guard.expire': { ...forGuard, apply: applyExpire },
-    'guard.shift': { level: 6, schema: commandSchema({ ...SHIFT_FIELDS, guard: GuardSchema }), apply: applyShift },
+    'guard.shift': {
+      level: 6,
+      schema: commandSchema({ ...ShiftSchema.properties, guard: GuardSchema }),
+      apply: applyShift,
+    },
   },
   beforeChange: admitChange,
   onNewCluster: endRestoredGuards,

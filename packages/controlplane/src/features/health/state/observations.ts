@@ -9,11 +9,11 @@ import { backendKey, type State } from '../../../state/state.ts';
 import { byCodeUnit } from '../../../state/table.ts';
 import { backendIds } from '../../configuration/state/index.ts';
 import { checkId, checkText, hasStrictObservations } from './checks.ts';
-import type { ObservationInput, Observe, OutlierPropose } from './commands.ts';
+import type { ObservationInput, Observe, OutlierPropose, Reach } from './commands.ts';
 import { dropMachineObservations } from './machines.ts';
 import { heartbeatScale, observes, requestHeartbeats } from './observer-sets.ts';
 import { noVoteReason, storedReach } from './reads.ts';
-import type { Observation, ObservationsRow, ObserverRow, Reach, VerdictRow } from './tables.ts';
+import type { Observation, ObservationsRow, ObserverRow, VerdictRow } from './tables.ts';
 import { reviewBackend } from './verdict-review.ts';
 import { countRow, indexContested, reviewSuspects, reviewVoters } from './voting.ts';
 

@@ -2,8 +2,9 @@
 import type { BackendHealth } from '@flotilla/shared';
 import { backendKey, type ReadonlyState } from '../../../state/state.ts';
 import { backendIds, servedNames } from '../../configuration/state/index.ts';
+import type { Reach } from './commands.ts';
 import { observersOf } from './observer-sets.ts';
-import type { Observation, Reach, VerdictRow } from './tables.ts';
+import type { Observation } from './tables.ts';
 
 export type HealthItem = Omit<BackendHealth, 'state' | 'avoidedHere'>;
 

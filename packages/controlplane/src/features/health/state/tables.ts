@@ -1,25 +1,15 @@
 /** The replicated tables of health checking, and their rows. */
 import type { FailureKind, Verdict } from '@flotilla/shared';
 import type { Table } from '../../../state/table.ts';
+import type { ObservationInput, Reach } from './commands.ts';
 
 /** One node's latest probe result for a backend. */
-export interface Observation {
+export interface Observation extends Omit<ObservationInput, 'pool' | 'backend' | 'check'> {
   readonly node: string;
-  readonly ok: boolean;
-  readonly latencyMs: number;
-  readonly detail: string;
-  /** Time of the probe, by the observer's clock. */
-  readonly atMs: number;
   /** Log time at which `ok` last changed. */
   readonly sinceMs: number;
   /** Present for a Unix socket, for which the results of the nodes may differ without any node being isolated. */
   readonly isLocal?: true;
-  /** Why the check fails. A full server that counts as up has `busy`. */
-  readonly failure?: FailureKind;
-  /** See `ObservationInput.isLate`. */
-  readonly isLate?: true;
-  /** See `ObservationInput.isRecovering`. */
-  readonly isRecovering?: true;
 }
 
 /** All observations of one backend, sorted by node. */
@@ -65,14 +55,6 @@ export interface MachineRow {
   readonly reason: string;
   /** Sorted by node. */
   readonly observations: readonly Pick<Observation, 'node' | 'ok' | 'detail'>[];
-}
-
-/** A node's summary of the backends that fail its checks although their observers see them up. */
-export interface Reach {
-  /** True if they are at least half of all backends. */
-  readonly isSuspect: boolean;
-  /** The number of pools that have no other backend in service. */
-  readonly lostPoolCount: number;
 }
 
 export interface ObserverRow {

@@ -3,7 +3,7 @@
  * each site, whether that was requested here or arrived with a report. It also stores which sites it has ever reached.
  */
 import { closed, id } from '@flotilla/shared/schema';
-import Type from 'typebox';
+import Type, { type Static } from 'typebox';
 import { commandSchema, countField, textField } from '../../../state/command-schema.ts';
 import type { Envelope } from '../../../state/commands.ts';
 import { ok } from '../../../state/context.ts';
@@ -15,25 +15,17 @@ import { steeringOf } from '../../configuration/state/index.ts';
 import { recordNodeAddresses } from './node-addresses.ts';
 
 /** The last drain or return of a site. */
-export interface SiteDrain {
-  readonly site: string;
-  readonly isDrained: boolean;
-  /** The time of the request in milliseconds since 1970, raised if necessary to exceed the previous version. */
-  readonly version: number;
-  /** The site at which it was requested. */
-  readonly by: string;
-  readonly reason: string;
-  readonly requestsPerSecondBefore: number | null;
-}
-
-export const drainFields = {
+export const DrainSchema = closed({
   site: id('Site.'),
   isDrained: Type.Boolean(),
+  /** The time of the request in milliseconds since 1970, raised if necessary to exceed the previous version. */
   version: countField,
+  /** The site at which it was requested. */
   by: id('Site.'),
   reason: textField,
   requestsPerSecondBefore: Type.Union([countField, Type.Null()]),
-};
+});
+export type SiteDrain = Readonly<Static<typeof DrainSchema>>;
 
 /** Orders all records of a site, so that all clusters keep the same one. */
 export function isNewerDrain(drain: SiteDrain, known: SiteDrain | undefined): boolean {
@@ -92,7 +84,7 @@ export const sitesState: StateFeature<RecordDrain | RecordContact, SitesTables> 
     },
     'site.drain': {
       level: 7,
-      schema: commandSchema({ drain: closed(drainFields) }),
+      schema: commandSchema({ drain: DrainSchema }),
       apply(context, { drain }) {
         const { siteDrains } = context.state;
         if (!siteNames(context.state).has(drain.site) || !isNewerDrain(drain, siteDrains.get(drain.site)))
