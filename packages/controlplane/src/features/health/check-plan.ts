@@ -117,17 +117,10 @@ export class CheckPlan {
     if (!isChecked(pool, id)) this.#apply([pool]);
   }
 
-  /** Like `Prober.ifReachable`, but also for a backend that this node does not observe. */
+  /** Runs an extra probe if the backend's check uses `port` and is not failing here, and calls `onPass` if it passes. */
   ifReachable(name: string, id: string, port: number, onPass: () => void): void {
-    const { prober } = this.#options;
-    const pool = this.#pools.get(name);
-    if (pool === undefined || pool.share.has(id)) return prober.ifReachable(name, id, port, onPass);
-    const target = this.targetOf(name, id);
-    if (target?.port === port && prober.opinion(name, id)?.ok !== false) this.#probeOnce(target, onPass);
-  }
-
-  targetOf(name: string, id: string): ProbeTarget | undefined {
-    return this.#pools.get(name)?.targets.find(({ backend }) => backend === id);
+    const target = this.#pools.get(name)?.targets.find(({ backend }) => backend === id);
+    if (target?.port === port && this.#options.prober.opinion(name, id)?.ok !== false) this.#probeOnce(target, onPass);
   }
 
   /** Call this periodically. It reads all backends only if the observers have changed or a result is disputed. */

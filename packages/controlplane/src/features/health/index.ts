@@ -50,7 +50,7 @@ export const health: Feature = (node) => healthWith(node, probe);
 
 /** Creates the feature with another implementation of the probes, such as a simulated one. */
 export function healthWith(node: NodeServices, runProbe: typeof probe): ReturnType<Feature> {
-  const { api, settings, publisher, log } = node;
+  const { settings, publisher, log } = node;
   let onOpinion: ((opinion: Opinion) => void) | undefined;
   let attached: Member | undefined;
   let secrets: Readonly<Record<string, string>> = {};
@@ -70,7 +70,7 @@ export function healthWith(node: NodeServices, runProbe: typeof probe): ReturnTy
   });
   return {
     routes(app) {
-      healthRoutes(app, { ...api, overlay: () => publisher.overlay });
+      healthRoutes(app, node);
       probeRoute(app, node, { probe: probeHere, secret });
     },
     metrics: (member) => [failureFamily(member?.host.state)],

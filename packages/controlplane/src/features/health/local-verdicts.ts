@@ -6,7 +6,6 @@ import {
   awaitsCheck,
   type DownVerdict,
   downVerdict,
-  type FailureKind,
   isHealthy,
   isInService,
   isSocketAddress,
@@ -14,6 +13,7 @@ import {
 } from '@flotilla/shared';
 import { backendKey, type PoolRow, type ReadonlyState } from '../../state-machine/index.ts';
 import { backendIds } from '../configuration/state/index.ts';
+import type { Prober } from './prober.ts';
 import { routedVerdict } from './state/backend-facts.ts';
 import { lostBackends } from './state/machines.ts';
 import { isOnlyBusy, observersOf } from './state/observer-sets.ts';
@@ -24,18 +24,8 @@ export interface LocalFacts {
   readonly state: ReadonlyState;
   /** True if the verdicts may be outdated, because the cluster cannot commit or has only just recovered. */
   readonly isAlone: boolean;
-  /** The result of this node's own check, if it has one. */
-  readonly passes: (pool: string, id: string) => boolean | undefined;
-  /** Why this node's own check fails. */
-  readonly failure: (pool: string, id: string) => FailureKind | undefined;
-  /** True if the backend was down before this node started or its check changed. */
-  readonly isKnownDown: (pool: string, id: string) => boolean;
-  /** How the backend has joined the traffic, if it has not passed this node's check since. */
-  readonly joining: (pool: string, id: string) => VerdictRow['joining'];
-  /** True if this node's check got no response at all. */
-  readonly isUnreachable: (pool: string, id: string) => boolean;
-  /** True if this node's checks have merely timed out. */
-  readonly isLate: (pool: string, id: string) => boolean;
+  /** The results of this node's own checks. */
+  readonly checks: Pick<Prober, 'opinion' | 'isKnownDown' | 'joining'>;
   /** Whether this node reaches the machine of a provided endpoint, if it knows. */
   readonly reachesMachine: (machine: string) => boolean | undefined;
   readonly isEjectedHere: (key: string) => boolean;
@@ -56,7 +46,7 @@ export const isDown = (verdict: LocalVerdict['here']): verdict is DownVerdict =>
   verdict === 'down' || verdict === 'busy';
 
 export function localVerdicts(facts: LocalFacts, pool: PoolRow): LocalVerdict[] {
-  const { state } = facts;
+  const { state, checks } = facts;
   const verdicts: LocalVerdict[] = [];
   const lost = new Set(state.machines.size === 0 ? [] : lostBackends(state, pool.name, (name) => isDead(facts, name)));
   for (const id of backendIds(state, pool)) {
@@ -79,13 +69,15 @@ export function localVerdicts(facts: LocalFacts, pool: PoolRow): LocalVerdict[] 
     });
   }
   const works = ({ id, here, isEnabled }: LocalVerdict): boolean =>
-    isEnabled && isUsable(here) && facts.passes(pool.name, id) !== false;
+    isEnabled && isUsable(here) && checks.opinion(pool.name, id)?.ok !== false;
   if (verdicts.some(works)) return verdicts;
   // A node that reaches neither its peers nor any backend has probably lost its own network. It keeps the cluster's
   // verdicts, so that it serves as soon as the network returns. A backend that has responded with a failure stays down.
   if (facts.isAlone && verdicts.every(({ here, isEnabled }) => !isEnabled || isDown(here)))
     return verdicts.map((item) =>
-      isUsable(item.routed) && facts.isUnreachable(pool.name, item.id) ? { ...item, here: item.routed } : item,
+      isUsable(item.routed) && checks.opinion(pool.name, item.id)?.isUnreachable
+        ? { ...item, here: item.routed }
+        : item,
     );
   // A backend that is unreliable but passes its checks is better than none, as is a socket that is up on another node.
   const isPromising = ({ here, routed }: LocalVerdict): boolean =>
@@ -116,17 +108,18 @@ export function isInDeadPool(state: ReadonlyState, pool: string, id: string): bo
 
 type OwnVerdict = 'up' | DownVerdict | undefined;
 
-function ownVerdict({ state, isAlone, passes, failure, isLate }: LocalFacts, pool: string, id: string): OwnVerdict {
-  const ok = passes(pool, id);
+function ownVerdict({ state, isAlone, checks }: LocalFacts, pool: string, id: string): OwnVerdict {
+  const { ok, isLate, failure } = checks.opinion(pool, id) ?? {};
   if (ok === undefined) return undefined;
   // Without a quorum, the node that has reported the backend as busy could not withdraw that.
-  const isExcused = !ok && !isAlone && isLate(pool, id) && isOnlyBusy(state, backendKey(pool, id));
-  return ok || isExcused ? 'up' : downVerdict(failure(pool, id));
+  const isExcused = !ok && !isAlone && isLate === true && isOnlyBusy(state, backendKey(pool, id));
+  return ok || isExcused ? 'up' : downVerdict(failure);
 }
 
 function socketVerdict(facts: LocalFacts, pool: string, id: string): LocalVerdict['here'] {
+  const { checks } = facts;
   // A pass on another node makes the verdict `up`, but that node has checked a different server.
-  return ownVerdict(facts, pool, id) ?? facts.joining(pool, id) ?? (facts.isKnownDown(pool, id) ? 'down' : 'up');
+  return ownVerdict(facts, pool, id) ?? checks.joining(pool, id) ?? (checks.isKnownDown(pool, id) ? 'down' : 'up');
 }
 
 /** A machine that has never been up does not count as dead, because a firewall may be dropping the probes. */

@@ -46,8 +46,7 @@ export interface ObserverOptions {
 export class Observer {
   readonly #options: ObserverOptions;
   /** Targets whose latest opinion has not been committed yet. */
-  readonly #dirty = new Set<string>();
-  readonly #opinions = new Map<string, Opinion>();
+  readonly #dirty = new Map<string, BackendKey>();
   #timer: NodeJS.Timeout | null = null;
   /** When `#timer` fires. */
   #dueMs = 0;
@@ -60,10 +59,8 @@ export class Observer {
   }
 
   /** Queues a new or changed opinion. */
-  note(opinion: Opinion): void {
-    const key = backendKey(opinion.pool, opinion.backend);
-    this.#opinions.set(key, opinion);
-    this.#dirty.add(key);
+  note({ pool, backend: id }: Opinion): void {
+    this.#dirty.set(backendKey(pool, id), { pool, id });
     const wasIdle = performance.now() - this.#lastSentMs > OBSERVE_BATCH_MS;
     this.#schedule(wasIdle ? OBSERVE_SOON_MS : OBSERVE_BATCH_MS);
   }
@@ -124,14 +121,14 @@ export class Observer {
   /** Proposes one batch or a heartbeat, if either is due. Returns the delay until the next attempt. */
   async #send(): Promise<number> {
     if (this.#options.isPaused()) return OBSERVE_RETRY_MS;
-    const keys = this.#dirty.values().take(OBSERVE_BATCH_MAX).toArray();
+    const batch = this.#dirty.entries().take(OBSERVE_BATCH_MAX).toArray();
     const due = performance.now() - this.#lastSentMs >= OBSERVE_HEARTBEAT_MS * (this.#options.heartbeatScale?.() ?? 1);
-    if (keys.length > 0 || due) {
-      for (const key of keys) this.#dirty.delete(key);
+    if (batch.length > 0 || due) {
+      for (const [key] of batch) this.#dirty.delete(key);
       try {
-        await this.#options.propose(keys.flatMap((key) => this.#observation(key)));
+        await this.#options.propose(batch.flatMap(([, backend]) => this.#observation(backend)));
       } catch (error) {
-        for (const key of keys) this.#dirty.add(key);
+        for (const [key, backend] of batch) this.#dirty.set(key, backend);
         throw error;
       }
       this.#lastSentMs = performance.now();
@@ -140,16 +137,10 @@ export class Observer {
   }
 
   /** Uses the latest opinion, because the queued one may have changed since. */
-  #observation(key: string): ObservationInput[] {
-    const queued = this.#opinions.get(key);
-    if (queued === undefined) return [];
-    const opinion = this.#options.prober.freshOpinion(queued.pool, queued.backend);
-    if (opinion === null) {
-      this.#opinions.delete(key);
-      return [];
-    }
-    const { pool, backend, ok, latencyMs, detail, atMs, check, failure, isLate, isRecovering } = opinion;
-    const kind = { ...(failure !== undefined && { failure }), ...(isLate && { isLate }) };
-    return [{ pool, backend, ok, latencyMs, detail, atMs, check, ...kind, ...(isRecovering && { isRecovering }) }];
+  #observation({ pool, id }: BackendKey): ObservationInput[] {
+    const opinion = this.#options.prober.freshOpinion(pool, id);
+    if (opinion === null) return [];
+    const { isUnreachable: _isUnreachable, ...observation } = opinion;
+    return [observation];
   }
 }

@@ -11,7 +11,6 @@ import { failureKind, type RoleMemory } from './role-memory.ts';
 import type { ObservationInput } from './state/commands.ts';
 
 export interface Opinion extends ObservationInput {
-  readonly intervalMs: number;
   readonly check: number;
   /** Set if the probe got no response at all, which may be the fault of this node's own network. */
   readonly isUnreachable?: true;
@@ -108,7 +107,6 @@ export function updateOpinion(memory: OpinionMemory, result: WeighedResult, code
 
 function opinionOf({ target }: OpinionMemory, result: WeighedResult, code: string, failure?: FailureKind): Opinion {
   const { pool, backend, check = 0 } = target;
-  const { intervalMs } = target.health;
   const { ok, latencyMs, detail, isLate } = result;
   return {
     pool,
@@ -116,7 +114,6 @@ function opinionOf({ target }: OpinionMemory, result: WeighedResult, code: strin
     ok,
     latencyMs,
     detail,
-    intervalMs,
     check,
     atMs: Date.now(),
     ...(failure !== undefined && { failure }),

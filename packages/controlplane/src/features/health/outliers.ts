@@ -6,11 +6,11 @@ import { isSocketAddress, parseBackendAddress } from '@flotilla/shared';
 import { logFailure, type Logger } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import { backendKey, type BackendKey } from '../../state-machine/index.ts';
-import type { Prober } from './prober.ts';
+import type { CheckPlan } from './check-plan.ts';
 
 export function shareEjection(
   host: Pick<ClusterHost, 'state' | 'nodeId' | 'proposeOwn'>,
-  prober: Pick<Prober, 'ifReachable'>,
+  plan: Pick<CheckPlan, 'ifReachable'>,
   { pool, id: backend }: BackendKey,
   log: Pick<Logger, 'debug' | 'error'>,
 ): void {
@@ -24,5 +24,5 @@ export function shareEjection(
   };
   const { voters } = state.derived;
   if (voters.size === 1 && voters.has(node)) propose();
-  else prober.ifReachable(pool, backend, parseBackendAddress(address)?.port ?? 0, propose);
+  else plan.ifReachable(pool, backend, parseBackendAddress(address)?.port ?? 0, propose);
 }

@@ -4,10 +4,12 @@ import { waitFor } from '@flotilla/shared/testing';
 import { expect, it, onTestFinished } from 'vitest';
 import { compileRouting } from '../../state-machine/index.ts';
 import { sampleDocument, TestLog } from '../../state-machine/testing/log.ts';
+import { CheckPlan } from './check-plan.ts';
 import { OVERLAY_AFTER_MS, OVERLAY_LINGER_MS } from './limits.ts';
 import { observeFields } from './observer.ts';
 import { shareEjection } from './outliers.ts';
 import { Overlay } from './overlay.ts';
+import type { probe as runProbe } from './probe.ts';
 import { Prober } from './prober.ts';
 import { isStarting } from './state/admission.ts';
 import { MACHINE_TAG, machineTag } from './state/machine-tag.ts';
@@ -21,16 +23,17 @@ function startNode(pool: object = {}) {
   log.run({ type: 'config.replace', document: sampleDocument(2, pool) });
   log.join('n1', 'n2');
   const running = new Map<string, (result: boolean | string) => void>();
+  const probe: typeof runProbe = ({ backend }, done) => {
+    running.set(backend, (result) =>
+      done({ ok: result === true, latencyMs: 1, detail: '' }, typeof result === 'string' ? result : undefined),
+    );
+    return () => void running.delete(backend);
+  };
   const prober = new Prober({
     onOpinion: () => undefined,
     joining: (name, id) => log.state.verdicts.get(`${name}/${id}`)?.joining,
     isStarting: (name, id) => isStarting(log.state, `${name}/${id}`),
-    probe({ backend }, done) {
-      running.set(backend, (result) =>
-        done({ ok: result === true, latencyMs: 1, detail: '' }, typeof result === 'string' ? result : undefined),
-      );
-      return () => void running.delete(backend);
-    },
+    probe,
   });
   onTestFinished(() => prober.close());
   const target = {
@@ -54,7 +57,7 @@ function startNode(pool: object = {}) {
     overlay.update(log.state, canCommit, nowMs);
     return ['b1', 'b2'].map((id) => overlayVerdicts(target.overlay)('api', id) ?? log.verdict(`api/${id}`)).join();
   };
-  return { log, prober, overlay, target, edit, finishProbes, agree, verdicts };
+  return { log, probe, prober, overlay, target, edit, finishProbes, agree, verdicts };
 }
 
 it('keeps a backend despite its own timeouts while another node reports it as busy, but not without a quorum', () => {
@@ -128,11 +131,13 @@ it.each([
   [{}, false, 'up'],
   [{ port: 9 }, true, 'up'],
 ])('shares an ejection only if the traffic port passes a new check (%j, %s)', (health, passes, expected) => {
-  const { log, prober, agree, finishProbes } = startNode({ outlier: {}, health });
+  const { log, probe, prober, agree, finishProbes } = startNode({ outlier: {}, health });
+  const plan = new CheckPlan({ host: { state: log.state, nodeId: 'n1' }, prober, probe, report: () => undefined });
+  plan.setTargets(probeTargets(compileRouting(log.state).pools, new Map(), () => undefined, log.state));
   finishProbes({});
   agree(true, 'api/b1', 'api/b2');
   const proposeOwn = (command: unknown) => Promise.resolve(log.run(command as never) as never);
-  shareEjection({ state: log.state, nodeId: 'n1', proposeOwn }, prober, B1, {
+  shareEjection({ state: log.state, nodeId: 'n1', proposeOwn }, plan, B1, {
     debug: () => undefined,
     error: () => undefined,
   });
@@ -144,10 +149,7 @@ it('keeps results if the interval changes, and discards them, even in flight, if
   const { log, prober, edit, finishProbes, agree, verdicts } = startNode();
   finishProbes({ b1: false });
   agree(false, 'api/b1');
-  const inFlight = observeFields(
-    log.state,
-    [...prober.opinions()].map(({ intervalMs: _interval, ...rest }) => rest),
-  );
+  const inFlight = observeFields(log.state, [...prober.opinions()]);
   edit({ intervalMs: 9_000 });
   expect([prober.settled, log.state.observations.size]).toEqual([true, 1]);
   edit({ path: '/other' });

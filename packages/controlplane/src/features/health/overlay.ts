@@ -68,7 +68,7 @@ export class Overlay {
     return pools.every((pool) => {
       const row = state.pools.get(pool);
       return (row === undefined ? [] : localVerdicts(facts, row)).every(
-        ({ id, routed, here }) => isUsable(routed) && isUsable(here) && facts.passes(pool, id) !== false,
+        ({ id, routed, here }) => isUsable(routed) && isUsable(here) && this.#prober.opinion(pool, id)?.ok !== false,
       );
     });
   }
@@ -101,7 +101,7 @@ export class Overlay {
     let isDisputed = false;
     for (const [pool, row] of state.pools.entries()) {
       for (const { id, routed, here } of localVerdicts(facts, row)) {
-        const own = facts.passes(pool, id);
+        const own = this.#prober.opinion(pool, id)?.ok;
         isDisputed ||= isUsable(routed) ? own === false : own === true || !isPlainlyDown(state, pool, id);
         if (isDown(here)) {
           if (routed !== here || (this.#isActive && own === false))
@@ -137,16 +137,10 @@ export class Overlay {
   }
 
   #facts(state: ReadonlyState, nowMs: number): LocalFacts {
-    const isAlone = nowMs < this.#aloneUntilMs;
     return {
       state,
-      isAlone,
-      passes: (pool, id) => this.#prober.opinion(pool, id)?.ok,
-      failure: (pool, id) => this.#prober.opinion(pool, id)?.failure,
-      isKnownDown: (pool, id) => this.#prober.isKnownDown(pool, id),
-      joining: (pool, id) => this.#prober.joining(pool, id),
-      isUnreachable: (pool, id) => this.#prober.opinion(pool, id)?.isUnreachable === true,
-      isLate: (pool, id) => this.#prober.opinion(pool, id)?.isLate === true,
+      isAlone: nowMs < this.#aloneUntilMs,
+      checks: this.#prober,
       reachesMachine: this.#reachesMachine,
       isEjectedHere: (key) => (this.#ejections.get(key)?.ejectedUntilMs ?? -Infinity) > nowMs,
     };

@@ -60,8 +60,6 @@ interface TargetState extends OpinionMemory, LateMemory {
   next: Deadline<TargetState> | null;
   /** Cancels the running probe, if there is one. */
   cancel: (() => void) | null;
-  /** Cancels the probe that `ifReachable` has started. */
-  cancelExtra: (() => void) | null;
 }
 
 const SOFT_INTERVAL_RATIO = 0.2;
@@ -147,17 +145,6 @@ export class Prober {
     this.#queue.run();
   }
 
-  /** Runs an extra probe if the backend's check uses `port`, and calls `onPass` if it passes. It affects no opinion. */
-  ifReachable(pool: string, backend: string, port: number, onPass: () => void): void {
-    const entry = this.#pools.get(pool)?.get(backend);
-    if (entry?.target.port !== port) return;
-    entry.cancelExtra?.();
-    entry.cancelExtra = (this.#options.probe ?? probe)(entry.target, ({ ok }) => {
-      entry.cancelExtra = null;
-      if (ok) onPass();
-    });
-  }
-
   *opinions(): Generator<Opinion> {
     for (const backends of this.#pools.values())
       for (const { opinion } of backends.values()) if (opinion !== null) yield opinion;
@@ -188,7 +175,6 @@ export class Prober {
         lateChecksCount: 0,
         next: null,
         cancel: null,
-        cancelExtra: null,
       };
       backends.set(target.backend, entry);
       this.#unprobed.add(entry);
@@ -230,8 +216,6 @@ export class Prober {
     const { pool } = entry.target;
     if (entry.next !== null) this.#intervals.cancel(entry.next);
     this.#queue.remove(pool, entry);
-    entry.cancelExtra?.();
-    entry.cancelExtra = null;
     if (entry.cancel === null) return;
     entry.cancel();
     entry.cancel = null;

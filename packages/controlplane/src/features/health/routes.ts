@@ -1,16 +1,12 @@
 /** `GET /v1/health`: the verdict on each backend, with the observations behind it. */
-import { type HealthOverlay, overlayVerdicts } from '@flotilla/shared';
+import { overlayVerdicts } from '@flotilla/shared';
 import { closed, oneOf } from '@flotilla/shared/schema';
 import type { FastifyInstance } from 'fastify';
-import Type from 'typebox';
-import type { ApiContext } from '../../api/context.ts';
+import Type, { type Static } from 'typebox';
 import { fresh, idParameter, ReadQuery, watchedList } from '../../api/exchange.ts';
 import { addRoute } from '../../api/route.ts';
+import type { NodeServices } from '../../node/feature.ts';
 import { readHealthNow } from './state/current-health.ts';
-
-export interface HealthContext extends ApiContext {
-  overlay(): HealthOverlay;
-}
 
 const HealthQuery = closed({
   ...ReadQuery.properties,
@@ -21,15 +17,9 @@ const HealthQuery = closed({
   ),
 });
 
-interface HealthParameters {
-  readonly pool?: string;
-  readonly backend?: string;
-  readonly observers?: 'all' | 'failing';
-}
-
 const tags = ['observation'];
 
-export function healthRoutes(app: FastifyInstance, context: HealthContext): void {
+export function healthRoutes(app: FastifyInstance, { api, publisher }: NodeServices): void {
   addRoute(
     app,
     'GET /v1/health',
@@ -43,12 +33,12 @@ export function healthRoutes(app: FastifyInstance, context: HealthContext): void
       },
     },
     async (request, reply) => {
-      const host = await fresh(context, request, reply);
-      const { pool, backend, observers } = request.query as HealthParameters;
+      const host = await fresh(api, request, reply);
+      const { pool, backend, observers } = request.query as Static<typeof HealthQuery>;
       const items = readHealthNow(host.state).filter(
         (item) => (pool === undefined || item.pool === pool) && (backend === undefined || item.backend === backend),
       );
-      const here = overlayVerdicts(context.overlay());
+      const here = overlayVerdicts(publisher.overlay);
       const results = items.map((item) => ({
         ...item,
         observers: observers === 'failing' ? item.observers.filter(({ ok }) => !ok) : item.observers,

@@ -182,14 +182,14 @@ export function applyOutlier(context: Context, command: OutlierPropose): Command
   const own = state.observations.get(key)?.find(({ node }) => node === command.node);
   if (own?.ok === false && hasStrictObservations(state))
     return refuse(context, 'CONFLICT', `${key} fails the checks of ${command.node}, but not those of the cluster`);
-  const cap = ejectionCap(backendIds(state, pool).length, pool.outlier.maxEjectedRatio);
-  const ejected = countBackends(state, command.pool, (row) => row.verdict === 'ejected');
+  const keys = backendIds(state, pool).map((id) => backendKey(pool.name, id));
+  const cap = ejectionCap(keys.length, pool.outlier.maxEjectedRatio);
+  const ejected = keys.filter((each) => state.verdicts.get(each)?.verdict === 'ejected').length;
   if (ejected >= cap) {
     return refuse(context, 'CONFLICT', `${ejected} of pool ${pool.name} are ejected already; its cap is ${cap}`);
   }
-  const others = countBackends(state, command.pool, (row, serving) => serving && row.verdict === 'up');
-  const self = isServing(state, key) ? 1 : 0;
-  if (others - self < 1) return refuse(context, 'CONFLICT', `${key} is the last that serves in its pool`);
+  if (!keys.some((other) => other !== key && isServing(state, other)))
+    return refuse(context, 'CONFLICT', `${key} is the last that serves in its pool`);
   const ejection = nextEjection(verdict, pool.outlier.baseEjectionMs, timeMs);
   state.verdicts.set(key, { ...verdict, ...ejection, ejectedBy: command.node });
   reviewBackend(context, key);
@@ -213,16 +213,5 @@ export function ejectionCap(backends: number, ratio: number): number {
 
 function isServing(state: State, key: string): boolean {
   const backend = state.backends.get(key);
-  return backend !== undefined && isInService(backend.config);
-}
-
-function countBackends(state: State, pool: string, predicate: (row: VerdictRow, serving: boolean) => boolean): number {
-  let count = 0;
-  const poolRow = state.pools.get(pool);
-  for (const id of poolRow === undefined ? [] : backendIds(state, poolRow)) {
-    const key = backendKey(pool, id);
-    const row = state.verdicts.get(key);
-    if (row !== undefined && predicate(row, isServing(state, key))) count++;
-  }
-  return count;
+  return backend !== undefined && isInService(backend.config) && state.verdicts.get(key)?.verdict === 'up';
 }

@@ -10,29 +10,22 @@ export type HealthItem = Omit<BackendHealth, 'state' | 'avoidedHere'>;
 
 /** Returns the stored health of all backends, in configuration order. */
 export function readHealth(state: ReadonlyState): HealthItem[] {
-  const items: HealthItem[] = [];
-  for (const pool of servedNames(state, 'pools')) {
+  return servedNames(state, 'pools').flatMap((pool) => {
     const row = state.pools.get(pool);
-    for (const id of row === undefined ? [] : backendIds(state, row)) {
-      const item = readBackendHealth(state, pool, id);
-      if (item !== undefined) items.push(item);
-    }
-  }
-  return items;
+    return row === undefined ? [] : backendIds(state, row).flatMap((id) => readBackendHealth(state, pool, id) ?? []);
+  });
 }
 
 function readBackendHealth(state: ReadonlyState, pool: string, id: string): HealthItem | undefined {
   const key = backendKey(pool, id);
-  const verdict = state.verdicts.get(key);
-  if (verdict === undefined) return undefined;
+  const row = state.verdicts.get(key);
+  if (row === undefined) return undefined;
   const observers = (state.observations.get(key) ?? []).map((observation) => observerItem(state, observation));
   const isChosen = state.derived.observerSets !== null && state.pools.get(pool)?.health.protocol !== 'none';
   const awaited = isChosen ? [...observersOf(state, key).difference(new Set(observers.map(({ node }) => node)))] : [];
-  return { pool, backend: id, ...verdictItem(verdict), observers, ...(awaited.length > 0 && { awaited }) };
-}
-
-function verdictItem(row: VerdictRow) {
   return {
+    pool,
+    backend: id,
     verdict: row.verdict,
     ...(row.failure !== undefined && { failure: row.failure }),
     since: row.sinceMs,
@@ -40,6 +33,8 @@ function verdictItem(row: VerdictRow) {
     holdUntilMs: row.holdUntilMs,
     flapCount: row.flapCount,
     ejectedUntilMs: row.ejectedUntilMs,
+    observers,
+    ...(awaited.length > 0 && { awaited }),
   };
 }
 

@@ -153,14 +153,13 @@ function isAlone(state: State, node: string): boolean {
   return disputed >= ISOLATION_MIN_COUNT && disputed * 2 >= (derived.observed.get(node) ?? 0);
 }
 
-/** Isolates observers that have been suspect for long enough. Returns true if there were any. */
-export function isolateSuspects(context: Context): boolean {
+/** Isolates observers that have been suspect for long enough. */
+export function isolateSuspects(context: Context): void {
   const { state, timeMs, changes } = context;
   const { observerSets, participants, voters } = state.derived;
   // In a large cluster, many nodes can be suspect at once. At least half of the nodes stay in service.
   let spareCount = observerSets === null ? Infinity : voters.size - Math.ceil(participants.size / 2);
   let delayMs: number | undefined;
-  let isolated = false;
   for (const node of state.observers.sortedKeys()) {
     const row = state.observers.get(node);
     if (row === undefined || row.isolated || row.suspectSinceMs === 0) continue;
@@ -169,9 +168,7 @@ export function isolateSuspects(context: Context): boolean {
     spareCount--;
     state.observers.set(node, { ...row, isolated: true });
     changes.isolated.add(node);
-    isolated = true;
   }
-  return isolated;
 }
 
 /** The longest time that other nodes may need to detect a failure that one observer has already seen. */
