@@ -1,23 +1,17 @@
 /** Reports a process that is about to run out of file descriptors. It could then accept no client, and would count none. */
 import { readdirSync, readFileSync } from 'node:fs';
 import type { Finding } from '../../node/finding.ts';
+import { Memo } from './memo.ts';
 
 const EVERY_MS = 15_000;
 const USED_RATIO = 0.95;
 
-export class OpenFiles {
-  #dueMs = 0;
-  #isExhausted = false;
+const exhaustion = new Memo(isExhausted);
 
-  findings(subject: string): Finding[] {
-    if (performance.now() >= this.#dueMs) {
-      this.#dueMs = performance.now() + EVERY_MS;
-      this.#isExhausted = isExhausted();
-    }
-    if (!this.#isExhausted) return [];
-    const summary = `Node ${subject} uses nearly all of its open files; raise LimitNOFILE in the systemd unit, or ulimit -n`;
-    return [{ code: 'node-overloaded', subject, summary, severity: 'warning', effect: 'It may refuse clients.' }];
-  }
+export function openFilesFindings(subject: string): Finding[] {
+  if (!exhaustion.get(EVERY_MS)) return [];
+  const summary = `Node ${subject} uses nearly all of its open files; raise LimitNOFILE in the systemd unit, or ulimit -n`;
+  return [{ code: 'node-overloaded', subject, summary, severity: 'warning', effect: 'It may refuse clients.' }];
 }
 
 function isExhausted(): boolean {

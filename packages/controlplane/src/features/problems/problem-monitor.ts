@@ -12,7 +12,7 @@ import { mergeProblems, type NodeReport, Onsets } from './assemble.ts';
 import { FactReader } from './cluster-facts.ts';
 import { Memo } from './memo.ts';
 import { type ClusterFacts, type MemberFacts, nodeFindings } from './node-rules.ts';
-import { OpenFiles } from './open-files.ts';
+import { openFilesFindings } from './open-files.ts';
 import { coreFindings, OwnReport } from './own-report.ts';
 import { PeerReports } from './peer-reports.ts';
 import { PoolWatch } from './pool-watch.ts';
@@ -45,7 +45,6 @@ export class ProblemMonitor {
   readonly #pools: PoolWatch;
   readonly #peers: PeerReports;
   readonly #onsets = new Onsets();
-  readonly #openFiles = new OpenFiles();
   readonly #ownReport = new OwnReport();
   readonly #own = new Memo(() => this.#findOwn());
   readonly #ofPools = new Memo(() => this.#pools.findings(this.#facts.isWorking ? null : this.#node.publisher.overlay));
@@ -150,7 +149,7 @@ export class ProblemMonitor {
       ...this.refusals.findings(Date.now()),
       ...(isInService ? this.#pools.localFindings(this.#node.publisher.overlay) : []),
       ...coreFindings(this.#node, this.#member),
-      ...this.#openFiles.findings(host.nodeId),
+      ...openFilesFindings(host.nodeId),
       ...hooks.flatMap((feature) => feature.findings?.() ?? []),
     ];
     const report = this.#ownReport.build(findings, this.#facts.times());

@@ -25,7 +25,6 @@ export interface PoolUse {
 }
 
 interface ListenerIndex {
-  readonly isStream: boolean;
   readonly byKey: ReadonlyMap<string, SiteRoute>;
   readonly byHost: ReadonlyMap<string | null, readonly SiteRoute[]>;
 }
@@ -95,7 +94,6 @@ function indexListener({ name, protocol, routes, filters }: ListenerSpec): Liste
     }),
   );
   return {
-    isStream,
     // Of several routes with the same conditions, the first gets the requests.
     byKey: new Map(entries.toReversed().map((entry) => [`${name}/${entry.routeId}`, entry])),
     byHost: Map.groupBy(entries, ({ host }) => host),

@@ -2,7 +2,20 @@
 import type { AccessRecord, FailedRequest } from '@flotilla/shared';
 import { FAILURES_KEPT_COUNT, FAILURE_TEXT_MAX_CHARS, OTHER_FAILURES_KEPT_COUNT } from './limits.ts';
 import { shortened } from './trace-store.ts';
-import type { FailureFilter } from './types.ts';
+
+export interface FailureFilter {
+  readonly accepts?: ((failure: FailedRequest) => boolean) | undefined;
+  readonly requestId?: string;
+  readonly client?: string;
+  readonly host?: string;
+  readonly path?: string;
+  readonly pool?: string;
+  readonly backend?: string;
+  readonly status?: number;
+  /** Milliseconds since 1970. A failure at `untilMs` does not match. */
+  readonly sinceMs?: number | null;
+  readonly untilMs?: number | null;
+}
 
 /** Each kind has its own log, so that a flood of one does not replace the others. */
 export class FailureLogs {
@@ -25,10 +38,10 @@ export class FailureLogs {
 export class FailureLog {
   readonly #nodeId: string;
   readonly #keptCount: number;
-  /** A ring buffer. */
+  /** Oldest first. */
   readonly #lines: FailedRequest[] = [];
-  readonly #started = new Date().toISOString();
-  #count = 0;
+  /** The log has no requests from before this time, because it had not started or has replaced them. */
+  since = new Date().toISOString();
 
   constructor(nodeId: string, keptCount = FAILURES_KEPT_COUNT) {
     this.#nodeId = nodeId;
@@ -37,28 +50,19 @@ export class FailureLog {
 
   add(line: AccessRecord): void {
     const access = shortened(line, FAILURE_TEXT_MAX_CHARS);
-    this.#lines[this.#count++ % this.#keptCount] = { node: this.#nodeId, time: new Date().toISOString(), access };
-  }
-
-  /** The log has no requests from before this time, because it had not started or has replaced them. */
-  get since(): string {
-    const oldest = this.#count > this.#keptCount ? this.#lines[this.#count % this.#keptCount] : undefined;
-    return oldest?.time ?? this.#started;
+    this.#lines.push({ node: this.#nodeId, time: new Date().toISOString(), access });
+    if (this.#lines.length <= this.#keptCount) return;
+    this.#lines.shift();
+    this.since = this.#lines[0]?.time ?? this.since;
   }
 
   /** Returns the newest matches first. */
   find(filter: FailureFilter, limit: number): FailedRequest[] {
-    const found: FailedRequest[] = [];
-    for (let back = 1; back <= this.#lines.length && found.length < limit; back++) {
-      const line = this.#lines[(this.#count - back) % this.#keptCount] as FailedRequest;
-      if (
-        isInPeriod(line, filter) &&
-        matches(line.access as Readonly<Record<string, unknown>>, filter) &&
-        filter.accepts?.(line) !== false
-      )
-        found.push(line);
-    }
-    return found;
+    const isMatch = (line: FailedRequest): boolean =>
+      isInPeriod(line, filter) &&
+      matches(line.access as Readonly<Record<string, unknown>>, filter) &&
+      filter.accepts?.(line) !== false;
+    return this.#lines.toReversed().values().filter(isMatch).take(limit).toArray();
   }
 }
 

@@ -25,7 +25,7 @@ it.each([
   onTestFinished(() => app.close());
   app.addHook('onRequest', async (request) => void Object.assign(request, { caller: { role: 'operator' } }));
   const views = { ready: () => ({ stale: false }), members: () => [{ id: 'n2', alive: true }] };
-  failureRoutes(app, { nodeId: 'n1', views, callMember: olderNode, failures: new FailureLogs('n1') } as never);
+  failureRoutes(app, { nodeId: 'n1', views, callMember: olderNode } as never, new FailureLogs('n1'));
   expect((await app.inject(`/v1/failures?${query}`)).json()).toMatchObject({
     items: times.map((ms) => ({ time: timeOf(ms) })),
     nodes: [{ id: 'n2', error }],

@@ -7,16 +7,11 @@ import type { ApiContext } from '../../api/context.ts';
 import { fanOut, type PeerResult } from '../../api/fan-out.ts';
 import { JOURNAL_PARAMETERS, timeOf } from '../../api/journal-query.ts';
 import { addRoute } from '../../api/route.ts';
-import { type FailureLog, type FailureLogs, isInPeriod } from './failure-log.ts';
+import { type FailureFilter, type FailureLog, type FailureLogs, isInPeriod } from './failure-log.ts';
 import { peerErrors } from '../../api/peer-errors.ts';
 import { FAILURES_KEPT_COUNT, FAILURES_SHOWN_COUNT, FAILURES_SHOWN_MAX_COUNT } from './limits.ts';
 import { Holdings } from '../apps/index.ts';
 import { APPS_FIELD } from './apps-field.ts';
-import type { FailureFilter } from './types.ts';
-
-export interface FailureContext extends ApiContext {
-  readonly failures: FailureLogs;
-}
 
 const text = (description: string) => Type.Optional(Type.String({ minLength: 1, maxLength: 256, description }));
 const FailuresQuery = closed({
@@ -42,7 +37,7 @@ const FailuresQuery = closed({
 type Query = Type.Static<typeof FailuresQuery>;
 type Failures = ApiResponse<'GET /v1/failures'>;
 
-export function failureRoutes(app: FastifyInstance, context: FailureContext): void {
+export function failureRoutes(app: FastifyInstance, context: ApiContext, logs: FailureLogs): void {
   addRoute(
     app,
     'GET /v1/failures',
@@ -65,7 +60,7 @@ export function failureRoutes(app: FastifyInstance, context: FailureContext): vo
           .filter((failure) => isInPeriod(failure, filter))
           .sort((a, b) => b.time.localeCompare(a.time))
           .slice(0, limit);
-      const { requests, connections, retried } = context.failures;
+      const { requests, connections, retried } = logs;
       const starts = [requests.since, ...others.flatMap(({ response }) => response?.since ?? [])];
       return {
         items: newest(requests, 'items'),

@@ -15,7 +15,7 @@ export const traces: Feature = ({ api, publisher }) => {
   return {
     routes(app) {
       traceRoutes(app, { ...api, traces: store });
-      failureRoutes(app, { ...api, failures });
+      failureRoutes(app, api, failures);
     },
   };
 };

@@ -14,8 +14,7 @@ import { addRoute } from '../../api/route.ts';
 import { matchesAny, outOfScope } from '../tokens/index.ts';
 import { APPS_FIELD } from './apps-field.ts';
 import { TRACE_DEFAULT_SECONDS, TRACE_MAX_SECONDS } from './limits.ts';
-import type { TraceStore } from './trace-store.ts';
-import type { TraceTerms } from './types.ts';
+import type { TraceStore, TraceTerms } from './trace-store.ts';
 
 export interface TraceContext extends ApiContext {
   readonly traces: TraceStore;

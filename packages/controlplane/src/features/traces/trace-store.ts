@@ -14,7 +14,10 @@ import type { Publisher } from '../../publish/publisher.ts';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import { Holdings } from '../apps/index.ts';
 import { APP_TRACES_MAX_COUNT, TRACE_LINES_MAX_COUNT, TRACES_MAX_COUNT, TRACE_TEXT_MAX_CHARS } from './limits.ts';
-import type { TraceTerms } from './types.ts';
+
+export interface TraceTerms extends Pick<Trace, 'id' | 'client' | 'path' | 'requestId' | 'apps'> {
+  readonly seconds: number;
+}
 
 interface StoredTrace {
   readonly terms: TraceTerms;
