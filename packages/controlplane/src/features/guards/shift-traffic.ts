@@ -62,7 +62,7 @@ export class ShiftTraffic {
       const call = { method: 'GET', path, caller: GUARD_CALLER, timeoutMs: POLL_TIMEOUT_MS, keepAlive: true } as const;
       const own =
         id === api.nodeId
-          ? await ownOutcomes(id, { collect: () => publisher.collectAll(POLL_TIMEOUT_MS) }, pool)
+          ? ownOutcomes(id, await publisher.collectAll(POLL_TIMEOUT_MS), pool)
           : ((await api.callMember(id, call)) as PoolOutcomes).nodes[0];
       if (!isObject(own) || own.error !== null) throw new Error('no counts');
       return own.backends.map((report) => ({ ...report, backend: `${pool}/${report.backend}` }));

@@ -3,20 +3,15 @@ import { FlotillaError, type PoolOutcomes, type ProxyStats } from '@flotilla/sha
 import { closed } from '@flotilla/shared/schema';
 import type { FastifyInstance } from 'fastify';
 import Type from 'typebox';
-import type { ApiContext } from '../../api/context.ts';
 import { idParameter } from '../../api/exchange.ts';
 import { fanOut } from '../../api/fan-out.ts';
 import { peerErrors } from '../../api/peer-errors.ts';
 import { addRoute } from '../../api/route.ts';
-import { SERIES_PEER_TIMEOUT_MS } from './limits.ts';
+import type { NodeServices } from '../../node/feature.ts';
+import { SERIES_COLLECT_MS, SERIES_PEER_TIMEOUT_MS } from './limits.ts';
 
 type NodeOutcomes = PoolOutcomes['nodes'][number];
-
-interface OutcomeSource {
-  hasPool(name: string): boolean;
-  /** Returns null if a proxy thread does not respond. */
-  collect(): Promise<readonly ProxyStats[] | null>;
-}
+type Counts = Record<string, number>;
 
 const schema = {
   tags: ['observation'],
@@ -27,25 +22,21 @@ const schema = {
   }),
 };
 
-/** Returns the counts of this node for a pool. */
-export async function ownOutcomes(
-  id: string,
-  source: Pick<OutcomeSource, 'collect'>,
-  pool: string,
-): Promise<NodeOutcomes> {
-  const stats = await source.collect();
+/** Returns the counts of this node for a pool. `stats` is null if a proxy thread has not responded. */
+export function ownOutcomes(id: string, stats: readonly ProxyStats[] | null, pool: string): NodeOutcomes {
   const error = stats === null ? 'its proxy threads do not report their counters' : null;
   return { id, error, backends: countAttempts(stats ?? [], pool) };
 }
 
-export function outcomeRoutes(app: FastifyInstance, context: ApiContext, source: OutcomeSource): void {
-  const own = (pool: string) => ownOutcomes(context.nodeId, source, pool);
+export function outcomeRoutes(app: FastifyInstance, { api: context, gate, publisher }: NodeServices): void {
+  const own = async (pool: string) => ownOutcomes(context.nodeId, await publisher.collectAll(SERIES_COLLECT_MS), pool);
 
   addRoute(app, 'GET /v1/pools/:name/outcomes', { config: { role: 'viewer' }, schema }, async (request) => {
     const { name } = request.params as { readonly name: string };
     // A peer may not have applied the change that created the pool yet.
     if ((request.query as { readonly here?: boolean }).here === true) return { nodes: [await own(name)] };
-    if (!source.hasPool(name)) throw new FlotillaError('NOT_FOUND', `pool ${name} does not exist`);
+    if (gate.member?.host.state.pools.has(name) === false)
+      throw new FlotillaError('NOT_FOUND', `pool ${name} does not exist`);
     const path = `/v1/pools/${name}/outcomes?here=true`;
     const [local, results] = await Promise.all([
       own(name),
@@ -61,32 +52,20 @@ export function outcomeRoutes(app: FastifyInstance, context: ApiContext, source:
 }
 
 function countAttempts(stats: readonly ProxyStats[], wanted: string): NodeOutcomes['backends'] {
-  const backends = new Map<string, Record<'counts' | 'releaseCounts', Record<string, number>>>();
-  const add = (
-    into: 'counts' | 'releaseCounts',
-    rows: readonly (readonly [string, string, string, number])[],
-  ): void => {
-    for (const [pool, backend, name, count] of rows) {
-      if (pool !== wanted) continue;
-      const counts = backends.getOrInsertComputed(backend, () => ({ counts: {}, releaseCounts: {} }))[into];
-      counts[name] = (counts[name] ?? 0) + count;
-    }
-  };
-  const kindsOf = new Map<string, Map<string, Record<string, number>>>();
+  const backends = new Map<string, { counts: Counts; releaseCounts?: Counts; kinds?: Map<string, Counts> }>();
+  const rowOf = (backend: string) => backends.getOrInsert(backend, { counts: {} });
+  const add = (counts: Counts, name: string, count: number): void => void (counts[name] = (counts[name] ?? 0) + count);
   for (const { attempts = [], releaseCounts = [], kinds = [] } of stats) {
-    for (const [pool, backend, kind, result, count] of kinds) {
-      if (pool !== wanted) continue;
-      backends.getOrInsert(backend, { counts: {}, releaseCounts: {} });
-      const counts = kindsOf.getOrInsert(backend, new Map()).getOrInsert(kind, {});
-      counts[result] = (counts[result] ?? 0) + count;
-    }
-    add('counts', attempts);
-    add('releaseCounts', releaseCounts);
+    for (const [pool, backend, kind, result, count] of kinds)
+      if (pool === wanted)
+        add((rowOf(backend).kinds ??= new Map<string, Counts>()).getOrInsert(kind, {}), result, count);
+    for (const [pool, backend, name, count] of attempts) if (pool === wanted) add(rowOf(backend).counts, name, count);
+    for (const [pool, backend, name, count] of releaseCounts)
+      if (pool === wanted) add((rowOf(backend).releaseCounts ??= {}), name, count);
   }
-  return Array.from(backends, ([backend, { counts, releaseCounts }]) => ({
+  return Array.from(backends, ([backend, { kinds, ...counts }]) => ({
     backend,
-    counts,
-    ...(Object.keys(releaseCounts).length > 0 && { releaseCounts }),
-    ...(kindsOf.has(backend) && { kinds: Object.fromEntries(kindsOf.get(backend) ?? []) }),
+    ...counts,
+    ...(kinds && { kinds: Object.fromEntries(kinds) }),
   }));
 }

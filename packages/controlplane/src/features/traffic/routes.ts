@@ -5,7 +5,7 @@
 import { FlotillaError, type TrafficSeries } from '@flotilla/shared';
 import { closed } from '@flotilla/shared/schema';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
-import Type from 'typebox';
+import Type, { type Static } from 'typebox';
 import type { ApiContext } from '../../api/context.ts';
 import { idParameter } from '../../api/exchange.ts';
 import { fanOut } from '../../api/fan-out.ts';
@@ -51,11 +51,7 @@ const SeriesQuery = closed({
 const OwnQuery = closed({ ...scope, show, steps: Type.Integer({ minimum: 1, maximum: SERIES_STEPS_COUNT }) });
 const RankingQuery = closed(scope);
 
-interface SeriesParameters extends SeriesScope {
-  readonly node?: string;
-  readonly show?: string | readonly string[];
-  readonly since?: number;
-}
+type SeriesParameters = Static<typeof SeriesQuery>;
 
 const GET = { method: 'GET', timeoutMs: SERIES_PEER_TIMEOUT_MS } as const;
 const tags = ['observation'];
@@ -84,8 +80,8 @@ export function seriesRoutes(app: FastifyInstance, context: TrafficContext): voi
       schema: { tags, summary: 'Samples of this node, for calls between nodes', querystring: OwnQuery },
     },
     (request) => {
-      const { show: shown = [], ...query } = request.query as SeriesParameters & { readonly steps: number };
-      return context.series.read({ ...query, shown: [shown].flat() });
+      const { show: shown = [], ...query } = request.query as Static<typeof OwnQuery>;
+      return context.series.store.read({ ...query, shown: [shown].flat() });
     },
   );
   addRoute(
@@ -95,7 +91,7 @@ export function seriesRoutes(app: FastifyInstance, context: TrafficContext): voi
       config: { role },
       schema: { tags, summary: 'Backends of this node by traffic, for calls between nodes', querystring: RankingQuery },
     },
-    (request) => ({ items: context.series.ranking(request.query as SeriesScope) }),
+    (request) => ({ items: context.series.store.ranking(request.query as SeriesScope) }),
   );
 }
 
@@ -118,7 +114,7 @@ async function ranked(context: TrafficContext, request: FastifyRequest, only: Se
   const { node } = request.query as SeriesParameters;
   const path = `/v1/series/ranking${search({ ...only })}`;
   const results = await fanOut<{ readonly items?: unknown }>(context, request, { ...GET, path }, node);
-  const own = node === undefined || node === context.nodeId ? context.series.ranking(only) : [];
+  const own = node === undefined || node === context.nodeId ? context.series.store.ranking(only) : [];
   const traffic = new Map<string, number>();
   for (const item of [own, ...results.map(({ response }) => response?.items)].flat()) {
     const [name, count] = Array.isArray(item) ? (item as unknown[]) : [];
@@ -139,7 +135,7 @@ async function sourcesOf(context: TrafficContext, request: FastifyRequest, query
   return ids
     .filter((id) => node === undefined || id === node)
     .map((id) => {
-      if (id === context.nodeId) return { id, error: null, series: context.series.read(query), remembered: null };
+      if (id === context.nodeId) return { id, error: null, series: context.series.store.read(query), remembered: null };
       const remembered = query.pool === undefined ? context.series.remembered(id, query.steps) : null;
       const { response = null, error = 'down', code = null } = results.find((item) => item.id === id) ?? {};
       const series = nodeSeries(response);

@@ -2,26 +2,15 @@
  * Samples this node's traffic every few seconds, at the same wall-clock times as all other nodes. Also stores the
  * totals that polled peers report, so that their history is still available after they fail.
  */
-import type { NodeSeries, ProxyStats, SharedMemory } from '@flotilla/shared';
+import type { NodeSeries, NodeTraffic } from '@flotilla/shared';
 import { SERIES_STEP_MS } from '../../limits.ts';
-import type { Member } from '../../node/member.ts';
-import type { Publisher } from '../../publish/publisher.ts';
+import type { NodeServices } from '../../node/feature.ts';
 import type { RecentLoad } from '../../rpc/peers.ts';
 import { SERIES_COLLECT_MS } from './limits.ts';
 import { type NodeGauges, SeriesIntake } from './series-intake.ts';
-import { type SeriesSelection, type SeriesScope, SeriesStore } from './series-store.ts';
-import { WallTicker } from './wall-ticker.ts';
-
-export interface TrafficSamplerOptions {
-  readonly publisher: Publisher;
-  readonly memory: SharedMemory;
-  /** Returns null until the node has loaded its state. */
-  readonly member: () => Member | null;
-  /** Returns the number of open client connections. */
-  readonly connections: () => number;
-  /** Receives the raw statistics of each sample. */
-  readonly onStats: (proxied: readonly ProxyStats[], kernel: readonly ProxyStats[]) => void;
-}
+import { SeriesStore } from './series-store.ts';
+import { TrafficWindow } from './traffic-window.ts';
+import { wallInterval } from './wall-ticker.ts';
 
 interface PeerHistory {
   readonly store: SeriesStore;
@@ -35,42 +24,33 @@ interface PeerHistory {
 const HALF_STEP_MS = SERIES_STEP_MS / 2;
 
 export class TrafficSampler {
-  readonly #options: TrafficSamplerOptions;
+  readonly store = new SeriesStore();
+  readonly window: TrafficWindow;
+  last: RecentLoad | null = null;
+  readonly #node: NodeServices;
   readonly #inFlight: Int32Array;
   readonly #intake = new SeriesIntake();
-  readonly #store = new SeriesStore();
   readonly #peers = new Map<string, PeerHistory>();
-  readonly #ticker = new WallTicker(HALF_STEP_MS, (halves) => {
+  #sampledMs = 0;
+  readonly close = wallInterval(HALF_STEP_MS, (halves) => {
     if (halves % 2 === 0) void this.#sample(halves / 2);
     else this.#remember((halves - 1) / 2);
   });
-  #last: RecentLoad | null = null;
-  #sampledMs = 0;
 
-  constructor(options: TrafficSamplerOptions) {
-    this.#options = options;
-    this.#inFlight = new Int32Array(options.memory.inFlight);
+  constructor(node: NodeServices) {
+    this.#node = node;
+    this.#inFlight = new Int32Array(node.links.memory.inFlight);
+    this.window = new TrafficWindow((name) => node.gate.member?.host.state.listeners.get(name));
   }
 
-  start(): void {
-    this.#ticker.start();
-  }
-
-  close(): void {
-    this.#ticker.close();
-  }
-
-  get last(): RecentLoad | null {
-    return this.#last;
-  }
-
-  read(query: SeriesSelection): NodeSeries {
-    return this.#store.read(query);
-  }
-
-  /** The backends with the most traffic on this node. */
-  ranking(scope: SeriesScope): readonly (readonly [key: string, traffic: number])[] {
-    return this.#store.ranking(scope);
+  /** Returns the traffic of about the last ten seconds, or null if it is unknown. */
+  async measure(): Promise<NodeTraffic | null> {
+    const { publisher, gate } = this.#node;
+    const proxied = await publisher.collectAll(SERIES_COLLECT_MS);
+    const kernel = gate.member?.trafficStats() ?? [];
+    const open = Object.fromEntries(this.#openByBackend());
+    const counts = await this.window.read(performance.now(), proxied && { proxied, kernel });
+    return counts && { ...counts, open, affected: gate.member?.service('conditions').affected() ?? [] };
   }
 
   /** The latest totals that another node has reported, without its backends. */
@@ -79,23 +59,25 @@ export class TrafficSampler {
   }
 
   async #sample(step: number): Promise<void> {
-    const proxied = await this.#options.publisher.collectAll(SERIES_COLLECT_MS);
+    const { publisher, gate, scrape } = this.#node;
+    const proxied = await publisher.collectAll(SERIES_COLLECT_MS);
     // The next sample covers this time, too.
     if (proxied === null) return;
-    const kernel = this.#options.member()?.trafficStats() ?? [];
-    this.#options.onStats(proxied, kernel);
+    const kernel = gate.member?.trafficStats() ?? [];
+    scrape.sampleShares([...proxied, ...kernel]);
     const nowMs = performance.now();
+    this.window.addSample({ atMs: nowMs, proxied, kernel });
     const steps = Math.max(1, Math.round((nowMs - this.#sampledMs) / SERIES_STEP_MS));
     this.#sampledMs = nowMs;
     const frame = this.#intake.take([...proxied, ...kernel], this.#now(), steps);
     if (frame === null) return;
-    this.#store.add(step, frame);
-    this.#last = { step, total: frame.total };
+    this.store.add(step, frame);
+    this.last = { step, total: frame.total };
   }
 
   /** What this node has open at each backend that is not idle. */
-  openByBackend(): [key: string, count: number][] {
-    const state = this.#options.member()?.host.state;
+  #openByBackend(): [key: string, count: number][] {
+    const state = this.#node.gate.member?.host.state;
     const backends: [string, number][] = [];
     for (const [key, { slot }] of state?.backends.entries() ?? []) {
       const connections = Atomics.load(this.#inFlight, slot);
@@ -105,17 +87,17 @@ export class TrafficSampler {
   }
 
   #now(): NodeGauges {
-    const state = this.#options.member()?.host.state;
+    const state = this.#node.gate.member?.host.state;
     return {
-      connections: this.#options.connections(),
-      backends: this.openByBackend(),
+      connections: this.#node.status.connections,
+      backends: this.#openByBackend(),
       isDown: (key) => !['up', 'unknown', undefined].includes(state?.verdicts.get(key)?.verdict),
     };
   }
 
   /** Stores the peers' latest totals under this node's step number, because their clocks may be wrong. */
   #remember(step: number): void {
-    const member = this.#options.member();
+    const { member } = this.#node.gate;
     if (member === null) return;
     const { state, nodeId } = member.host;
     for (const id of this.#peers.keys()) if (state.members.get(id) === undefined) this.#peers.delete(id);

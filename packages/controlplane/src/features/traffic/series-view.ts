@@ -14,11 +14,6 @@ export interface Span {
 /** One value per step. Null means that the value is unknown or does not apply. */
 type Column = readonly (number | null)[];
 
-interface SharedFigures extends TrafficFigures {
-  /** The fraction of all requests, from 0 to 1. */
-  readonly share: Column;
-}
-
 /** Looks up a node's value by step number. */
 type Track = (step: number) => Step;
 
@@ -122,7 +117,7 @@ function figuresOf(loads: readonly (Load | null)[]): TrafficFigures {
 }
 
 /** Adds each step's share of all requests. A backend that is down has no share, even if it still has requests. */
-function sharedFigures(loads: readonly (Load | null)[], whole: readonly (Load | null)[]): SharedFigures {
+function sharedFigures(loads: readonly (Load | null)[], whole: readonly (Load | null)[]) {
   const share = loads.map((load, at) => {
     const all = whole[at]?.requests ?? 0;
     return load === null || load.isDown || all === 0 ? null : Math.round((load.requests / all) * 1000) / 1000;

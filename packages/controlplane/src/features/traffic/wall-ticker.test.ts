@@ -1,6 +1,6 @@
 /** Checks that no period is reported twice when timers and the wall clock disagree. */
 import { afterEach, expect, it, vi } from 'vitest';
-import { WallTicker } from './wall-ticker.ts';
+import { wallInterval } from './wall-ticker.ts';
 
 afterEach(() => void vi.useRealTimers());
 
@@ -12,11 +12,10 @@ it.each([
 ])('ticks once per period if the timer fires $when', ({ shiftMs, periods }) => {
   vi.useFakeTimers({ now: 10_400 });
   const seen: number[] = [];
-  const ticker = new WallTicker(1000, (period) => seen.push(period));
-  ticker.start();
+  const stop = wallInterval(1000, (period) => seen.push(period));
   vi.setSystemTime(10_400 + shiftMs);
   vi.advanceTimersByTime(3000);
-  ticker.close();
+  stop();
   vi.advanceTimersByTime(3000);
   expect(seen).toEqual(periods);
 });
