@@ -4,7 +4,7 @@ import type { ReadonlyState } from '../../state-machine/index.ts';
 import type { StoredRoute } from '../configuration/state/index.ts';
 import { poolCondition } from '../guards/index.ts';
 import { matchOf } from '../guards/state/index.ts';
-import { routesUsing } from './state/index.ts';
+import { poolsOf, routesUsing } from './state/reads.ts';
 
 export interface ShiftedApp {
   readonly name: string;
@@ -84,8 +84,3 @@ export function findPoolReturns(
     isSwitch: returns.length > 0 && new Set(after.map(matchOf)).symmetricDifference(previous).size === 0,
   };
 }
-
-const poolsOf = ({ pool, split }: StoredRoute): string[] => [
-  ...(pool === null ? [] : [pool]),
-  ...split.flatMap((share) => (share.weight > 0 ? share.pool : [])),
-];

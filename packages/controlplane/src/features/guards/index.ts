@@ -4,6 +4,7 @@
  */
 import { HARM_KINDS } from '@flotilla/shared/schema';
 import { type Family, sample } from '../../metrics/exposition.ts';
+import { gauge } from '../../metrics/node-families.ts';
 import type { Feature } from '../../node/feature.ts';
 import { whileConfigured } from '../../node/while-configured.ts';
 import type { ReadonlyState } from '../../state-machine/index.ts';
@@ -53,7 +54,7 @@ export const guards: Feature = (node) => {
 };
 
 function families(state: ReadonlyState | undefined): Family[] {
-  const [active, total] = ['flotilla_guards_active', 'flotilla_guards_total'];
+  const total = 'flotilla_guards_total';
   const reopened = 'flotilla_guards_reopened_total';
   return [
     {
@@ -62,12 +63,11 @@ function families(state: ReadonlyState | undefined): Family[] {
       help: 'Undos that have reverted a secret, a client CA or an access rule.',
       lines: state === undefined ? [] : [sample(reopened, {}, state.guardTotals.get('reopened') ?? 0)],
     },
-    {
-      name: active,
-      type: 'gauge',
-      help: 'Changes that are being watched or wait for a confirmation.',
-      lines: state === undefined ? [] : [sample(active, {}, state.guardedChanges.size)],
-    },
+    gauge(
+      'guards_active',
+      'Changes that are being watched or wait for a confirmation.',
+      state?.guardedChanges.size ?? null,
+    ),
     {
       name: total,
       type: 'counter',

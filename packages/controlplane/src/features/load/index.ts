@@ -1,6 +1,6 @@
 /** Lets the algorithms that balance by load count the open requests of all nodes. Nothing of it is in the log. */
 import { LEVEL_OF, parseHostPort } from '@flotilla/shared';
-import { sample } from '../../metrics/exposition.ts';
+import { gauge } from '../../metrics/node-families.ts';
 import type { Feature } from '../../node/feature.ts';
 import type { Member } from '../../node/member.ts';
 import { clusterLevel } from '../../state/feature-level.ts';
@@ -31,9 +31,8 @@ export const load: Feature = (node) => {
   return {
     metrics() {
       if (sharing === null) return [];
-      const name = 'flotilla_peer_requests';
       const help = 'The open requests and connections of other nodes that this node counts when it selects backends.';
-      return [{ name, type: 'gauge', help, lines: [sample(name, {}, sharing.remoteCount)] }];
+      return [gauge('peer_requests', help, sharing.remoteCount)];
     },
     attach: (member) => ({
       onRouting(snapshot, removed) {

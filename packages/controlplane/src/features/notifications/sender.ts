@@ -9,7 +9,7 @@ import { configuredReceivers } from './state/outbox.ts';
 export class Sender {
   readonly #keyring: Keyring;
   readonly #cluster: string;
-  readonly #attempts = new Set<AbortController>();
+  readonly #closing = new AbortController();
 
   constructor(keyring: Keyring, cluster: string) {
     this.#keyring = keyring;
@@ -23,19 +23,12 @@ export class Sender {
     if (stored === '') return { error: 'the secret is empty, because the backup did not include it' };
     const opened = this.#keyring.open(webhook, stored, 'secret');
     if (!opened.ok) return { error: `the secret ${opened.reason}` };
-    const attempt = new AbortController();
-    const timer = setTimeout(() => attempt.abort(), SEND_TIMEOUT_MS);
-    this.#attempts.add(attempt);
-    try {
-      const { send } = await import('./send.ts');
-      return await send({ url: opened.text, format }, { ...message, cluster: this.#cluster }, attempt.signal);
-    } finally {
-      clearTimeout(timer);
-      this.#attempts.delete(attempt);
-    }
+    const signal = AbortSignal.any([this.#closing.signal, AbortSignal.timeout(SEND_TIMEOUT_MS)]);
+    const { send } = await import('./send.ts');
+    return send({ url: opened.text, format }, { ...message, cluster: this.#cluster }, signal);
   }
 
   close(): void {
-    for (const attempt of this.#attempts) attempt.abort();
+    this.#closing.abort();
   }
 }

@@ -5,7 +5,8 @@
 import { allocateQuotas, FlotillaError, isQuotaMemory, LEVEL_OF, openQuotas, type Quotas } from '@flotilla/shared';
 import type { FastifyInstance } from 'fastify';
 import { nameOf, replicasOf } from '../../host/cluster-host.ts';
-import { type Family, sample } from '../../metrics/exposition.ts';
+import type { Family } from '../../metrics/exposition.ts';
+import { gauge } from '../../metrics/node-families.ts';
 import type { Feature, NodeServices } from '../../node/feature.ts';
 import { findingOf, RESTART_GRACE_MS } from '../../node/finding.ts';
 import type { MemberHooks } from '../../node/member-hooks.ts';
@@ -18,8 +19,7 @@ import type { UsageListener } from './fixed-claims.ts';
 import { HubReportSchema } from './hub/messages.ts';
 import { lostShareWarnings } from './lost-shares.ts';
 import { ReportSchema } from './messages.ts';
-import { HUB_REPORT_PATH, REPORT_PATH, REPORT_ROLE } from './peer-calls.ts';
-import { nowMs, Sharing } from './sharing.ts';
+import { HUB_REPORT_PATH, nowMs, REPORT_PATH, REPORT_ROLE, Sharing } from './sharing.ts';
 import { COPY_WAIT_MS, LINK_WAIT_MS } from './vacancies.ts';
 
 export { limitUsage } from './usage.ts';
@@ -120,10 +120,9 @@ class QuotaService {
 
   metrics(): Family[] {
     if (this.#limits.isEmpty) return [];
-    const name = 'flotilla_limit_share_ratio';
     const help = 'The part of the cluster-wide limits that this node and the peers in contact with it can use.';
     const ratio = this.#sharing === null ? this.#liveRatio : 1 / this.#quotas.shares.cost(nowMs());
-    return [{ name, type: 'gauge', help, lines: [sample(name, {}, ratio)] }];
+    return [gauge('limit_share_ratio', help, ratio)];
   }
 
   /** Without a copy of the buckets and the shares of its peers, a node rejects clients that are within their limits. */

@@ -57,14 +57,9 @@ export function encodeBuckets(buckets: readonly BucketAmount[]): string {
 }
 
 export function decodeBuckets(text: string): BucketAmount[] {
-  return rows(text, 4, (at) => ({ high: at(0), low: at(1), intervalMs: Math.abs(at(2)), amount: Math.abs(at(3)) }));
-}
-
-function rows<T>(text: string, width: number, row: (at: (column: number) => number) => T): T[] {
   const values = decodeNumbers(text);
-  const result: T[] = [];
-  let start = 0;
-  const at = (column: number): number => values[start + column] as number;
-  for (; start + width <= values.length; start += width) result.push(row(at));
-  return result;
+  return Array.from({ length: Math.floor(values.length / 4) }, (_, row) => {
+    const at = (column: number): number => values[4 * row + column] as number;
+    return { high: at(0), low: at(1), intervalMs: Math.abs(at(2)), amount: Math.abs(at(3)) };
+  });
 }

@@ -2,12 +2,21 @@
 import { randomUUID } from 'node:crypto';
 import { errorText, type Quotas, sharedClockMs } from '@flotilla/shared';
 import type { NodeServices } from '../../node/feature.ts';
+import type { Caller } from '../../rpc/delegated-call.ts';
+import { PeerConnections } from '../../rpc/peer-connections.ts';
 import type { LimitHolders } from '../../state/limit-holders.ts';
 import { Exchange } from './exchange.ts';
 import type { UsageListener } from './fixed-claims.ts';
 import { HubExchange } from './hub/hub-exchange.ts';
-import { PeerCalls } from './peer-calls.ts';
-import type { Call, Protocol } from './protocol.ts';
+import { isHubReply } from './hub/messages.ts';
+import { isReply } from './messages.ts';
+import { type Call, CALL_TIMEOUT_MS, type Protocol } from './protocol.ts';
+
+export const REPORT_PATH = '/v1/quotas/reports';
+export const HUB_REPORT_PATH = '/v1/quotas/hub-reports';
+export const REPORT_ROLE = 'admin';
+
+const CALLER: Caller = { role: REPORT_ROLE, actor: 'quotas', authorization: null };
 
 export const nowMs = (): number => sharedClockMs(performance.now());
 
@@ -16,7 +25,8 @@ export class Sharing {
   readonly usesHub: boolean;
   /** The last error of each peer whose calls fail. */
   readonly #errors = new Map<string, string>();
-  readonly #calls: PeerCalls;
+  readonly #node: NodeServices;
+  readonly #connections: PeerConnections;
   readonly #quotas: Quotas;
   #timer: NodeJS.Timeout | undefined;
   #isWaiting = false;
@@ -24,7 +34,8 @@ export class Sharing {
 
   constructor(node: NodeServices, quotas: Quotas, usesHub: boolean, onUsage: UsageListener) {
     this.usesHub = usesHub;
-    this.#calls = new PeerCalls(node);
+    this.#node = node;
+    this.#connections = new PeerConnections(node);
     this.#quotas = quotas;
     const options = { self: node.settings.nodeId, session: randomUUID(), quotas, onUsage };
     this.exchange = usesHub ? new HubExchange(options) : new Exchange(options);
@@ -46,7 +57,7 @@ export class Sharing {
   setMembers(nodes: LimitHolders): void {
     const ids = nodes.members;
     this.exchange.setMembers(nodes, nowMs());
-    this.#calls.keepOnly(ids);
+    this.#connections.keepOnly(ids);
     for (const id of this.#errors.keys()) if (!ids.includes(id)) this.#errors.delete(id);
   }
 
@@ -74,16 +85,20 @@ export class Sharing {
   close(): void {
     this.#isClosed = true;
     clearTimeout(this.#timer);
-    this.#calls.keepOnly([]);
+    this.#connections.keepOnly([]);
     // Ends the wait for urgency.
     this.#quotas.shares.urge();
   }
 
-  async #send(call: Call): Promise<void> {
-    const { to } = call;
+  async #send({ to, report }: Call): Promise<void> {
+    const [path, isValid] = this.usesHub ? [HUB_REPORT_PATH, isHubReply] : [REPORT_PATH, isReply];
     let reply: object | null = null;
     try {
-      reply = await this.#calls.send(call, this.usesHub);
+      const api = this.#node.api.host().state.members.get(to)?.api;
+      const post = { id: to, api, path, body: report, timeoutMs: CALL_TIMEOUT_MS };
+      const response = await this.#connections.post(post, CALLER);
+      if (!isValid(response)) throw new Error('the response has an unknown format');
+      reply = response as object;
       this.#errors.delete(to);
     } catch (error) {
       this.#errors.set(to, errorText(error));

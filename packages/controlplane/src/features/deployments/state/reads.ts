@@ -53,17 +53,19 @@ export function viewOf(state: ReadonlyState, row: DeploymentRow): Deployment {
 export function routesUsing({ listeners }: ReadonlyState, { routes }: Shift, pool: string) {
   return Object.entries(routes).flatMap(([listener, matches]) =>
     (listeners.get(listener)?.routes ?? [])
-      .filter((route) => usesPool(route, pool) && matches.includes(matchOf(route)))
+      .filter((route) => poolsOf(route).includes(pool) && matches.includes(matchOf(route)))
       .map((route) => ({ listener, route })),
   );
 }
 
-const usesPool = (route: StoredRoute, name: string): boolean =>
-  route.pool === name || route.split.some(({ pool, weight }) => pool === name && weight > 0);
+export const poolsOf = ({ pool, split }: StoredRoute): string[] => [
+  ...(pool === null ? [] : [pool]),
+  ...split.flatMap((share) => (share.weight > 0 ? share.pool : [])),
+];
 
 /** Whether some route of a shift still has both of its pools. */
 export const isSplit = (state: ReadonlyState, { pool }: DeploymentRow, shift: Shift): boolean =>
-  routesUsing(state, shift, pool).some(({ route }) => usesPool(route, shift.from));
+  routesUsing(state, shift, pool).some(({ route }) => poolsOf(route).includes(shift.from));
 
 export function mixedReleases(state: ReadonlyState): MixedReleases[] {
   const pools = Map.groupBy(state.backendReleases.entries(), ([key]) => poolOf(key));

@@ -1,6 +1,7 @@
 /** Keeps the traffic of changes that were undone or taken over out of the baseline of the next attempt. */
 import type { Counts } from '@flotilla/shared/harm-rule';
 import type { ReadonlyState } from '../../../state/state.ts';
+import { withTakenOver } from './lifecycle.ts';
 import { BASELINE_MS } from './limits.ts';
 import { type Report, seriesKey } from './series.ts';
 import type { GuardRow } from './tables.ts';
@@ -21,18 +22,13 @@ export function trafficBefore(
   startMs: number,
 ): EarlierTraffic {
   const guards = Array.from(state.guards.entries(), ([, guard]) => guard).sort((a, b) => a.revision - b.revision);
-  // A guard also covers the changes that it has taken over.
-  const withEarlier = (guard: GuardRow): GuardRow[] => [
-    ...guards.filter(({ successor }) => successor === guard.revision).flatMap(withEarlier),
-    guard,
-  ];
   const isJustUndone = ({ status, endedAt }: GuardRow): boolean =>
     status === 'undone' && (endedAt ?? 0) > row.startedAt - BASELINE_MS;
   const attempts = guards
     .filter((guard) => guard.revision < row.revision && (guard.successor === row.revision || isJustUndone(guard)))
     .flatMap((last) =>
-      withEarlier(last).map((guard) => ({
-        from: Math.min(...withEarlier(guard).map(({ revision }) => revision)),
+      withTakenOver(state, last).map((guard) => ({
+        from: Math.min(...withTakenOver(state, guard).map(({ revision }) => revision)),
         until: last.undoRevision ?? row.revision,
         baseline: new Map(
           state.guardBaselines.get(String(guard.revision))?.map(({ series, ...counts }) => [series, counts]),

@@ -29,6 +29,12 @@ export const isStoppedShift = ({ shift, status, doubt }: GuardRow): boolean =>
 export const activeGuards = ({ guards }: ReadonlyState): GuardRow[] =>
   [...guards.entries()].flatMap(([, row]) => (isActive(row) ? row : [])).sort((a, b) => a.revision - b.revision);
 
+/** Returns a guard and all those that it has taken over, directly or not. Each follows its predecessors, oldest first. */
+export function withTakenOver(state: ReadonlyState, guard: GuardRow): GuardRow[] {
+  const earlier = [...state.guards.entries()].flatMap(([, row]) => (row.successor === guard.revision ? row : []));
+  return [...earlier.sort((a, b) => a.revision - b.revision).flatMap((row) => withTakenOver(state, row)), guard];
+}
+
 /** Call it right before the plan is committed. Returns why there cannot be another guard, or null. */
 export function startGuard(
   { state, index, timeMs, author }: Context,

@@ -8,7 +8,7 @@ import type { Context } from '../../../state/context.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
 import { type Change as Command, isEmptyPlan, type PlannedOk } from '../../configuration/state/index.ts';
 import { CREATED, type Edit, overlapWith, revertEdits } from './edits.ts';
-import { activeGuards, startGuard, storeEnded } from './lifecycle.ts';
+import { activeGuards, startGuard, storeEnded, withTakenOver } from './lifecycle.ts';
 import { refersTo } from './needed-items.ts';
 import { documentWith, isReverted, ownedEdits, remainingAfter, tracksEdits, withPaths } from './owned-edits.ts';
 import { planEdits } from './plan-edits.ts';
@@ -80,7 +80,7 @@ function accept(context: Context, { readDocument, written }: Change, rollbackRev
     const kept = withPaths(row.kept, document, replaced);
     if (isReverted(state, document, owned)) endReverted(context, row);
     // A rollback with the option `keep` does not restore secrets, certificates and drains.
-    else if (rollbackRevision <= revisionBefore(state, row))
+    else if (withTakenOver(state, row).every(({ previousRevision }) => rollbackRevision <= previousRevision))
       endReverted(context, { ...row, kept: withPaths([], document, remaining) });
     else if (isReverted(state, document, remaining))
       endReplaced(context, { ...row, kept }, `revision ${index} has replaced the change`);
@@ -90,12 +90,6 @@ function accept(context: Context, { readDocument, written }: Change, rollbackRev
       state.guardedChanges.set(key, { ...(state.guardedChanges.get(key) as ChangeRow), edits: remaining });
     }
   }
-}
-
-/** Returns the revision before all the changes that a guard covers, including those that it has taken over. */
-function revisionBefore(state: ReadonlyState, { revision, previousRevision }: GuardRow): number {
-  const earlier = [...state.guards.entries()].filter(([, { successor }]) => successor === revision);
-  return Math.min(previousRevision, ...earlier.map(([, row]) => revisionBefore(state, row)));
 }
 
 /** Returns the guards that own a value which the edits write, or whose undo needs a resource which they remove. */

@@ -14,7 +14,7 @@ import {
 } from '../../configuration/state/index.ts';
 import { accessEdits } from './access.ts';
 import { type Edit, isKeyItem, revertEdits } from './edits.ts';
-import { endGuard, GUARD_AUTHOR, storeEnded } from './lifecycle.ts';
+import { endGuard, GUARD_AUTHOR, storeEnded, withTakenOver } from './lifecycle.ts';
 import { KEPT_PATHS_MAX_COUNT } from './limits.ts';
 import { documentWith, ownedEdits, tracksEdits, withPaths, withPreviousKey } from './owned-edits.ts';
 import {
@@ -63,7 +63,8 @@ export function undoChange(given: Context, row: GuardRow, cause: Cause, evidence
     ...(isPartial ? ['only a part could be undone, so the cause may remain'] : []),
   ];
   const summary = [`revision ${row.revision} undone: ${reason}`, ...remarks, planned.summary].join('; ');
-  callHooks(context.state, 'beforeGuardUndo', context, coveredRevisions(context.state, row.revision), planned.plan);
+  const revisions = withTakenOver(context.state, row).map(({ revision }) => revision);
+  callHooks(context.state, 'beforeGuardUndo', context, revisions, planned.plan);
   commitPlan(context, planned.plan, 'config', summary);
   announceRemovals(context, removals);
   undoInputs(context.state, row.revision);
@@ -74,12 +75,6 @@ export function undoChange(given: Context, row: GuardRow, cause: Cause, evidence
     undoRevision: context.index,
     ...(reopened.length > 0 && { reopened }),
   });
-}
-
-/** Returns the revision of a guard, and those of the guards that it has taken over. */
-function coveredRevisions(state: ReadonlyState, revision: number): number[] {
-  const earlier = [...state.guards.entries()].filter(([, { successor }]) => successor === revision);
-  return [revision, ...earlier.flatMap(([, row]) => coveredRevisions(state, row.revision))];
 }
 
 function planUndo(state: ReadonlyState, row: GuardRow, cause: Cause): Undo {
