@@ -3,8 +3,9 @@
  * starts is only a baseline, because the counters may include older traffic.
  */
 import type { ProxyStats } from '@flotilla/shared';
-import { BUCKETS_COUNT, Load, packedTraffic } from '../../metrics/load.ts';
+import { Load, packedTraffic } from '../../metrics/load.ts';
 import { SERIES_BACKENDS_MAX } from './limits.ts';
+import { addBuckets, Loads } from './traffic-counts.ts';
 
 /** The current state of the node, which complements the counters. */
 export interface NodeGauges {
@@ -25,82 +26,53 @@ export interface Frame {
 
 /** The key of the row that sums all backends beyond the limit. */
 export const REST_KEY = '*/*';
-const REQUESTS = 0;
-const ERRORS = 1;
-const FIRST_BUCKET = 2;
-
-class Counter {
-  readonly key: string;
-  #before = new Float64Array(FIRST_BUCKET + BUCKETS_COUNT);
-  #now = new Float64Array(FIRST_BUCKET + BUCKETS_COUNT);
-
-  constructor(key: string) {
-    this.key = key;
-  }
-
-  /** Whether no counts have been added since the previous sample for the charts. */
-  get isEmpty(): boolean {
-    return this.#now.every((count) => count === 0);
-  }
-
-  add(index: number, count: number): void {
-    this.#now[index] = (this.#now[index] ?? 0) + count;
-  }
-
-  /** Returns the increase since the last call, per step. */
-  takeDelta(steps: number): Load {
-    const load = new Load();
-    const growth = (index: number): number =>
-      Math.max(0, Math.round(((this.#now[index] ?? 0) - (this.#before[index] ?? 0)) / steps));
-    load.requests = growth(REQUESTS);
-    load.errors = growth(ERRORS);
-    for (let bucket = 0; bucket < BUCKETS_COUNT; bucket++) load.buckets[bucket] = growth(FIRST_BUCKET + bucket);
-    [this.#before, this.#now] = [this.#now, this.#before.fill(0)];
-    return load;
-  }
-}
 
 export class SeriesIntake {
-  /** One counter per key that the proxy threads report. All frames share these key strings. */
-  readonly #counters = new Map<string, Counter>();
-  #started = false;
+  /** The cumulative counters at the previous call. */
+  #totals: Loads | null = null;
+  /** The keys of the previous frame. The next frame reuses these strings, which saves most of its memory. */
+  #keys = new Map<string, string>();
 
   /** Returns the next frame, or null on the first call. `steps` is the number of steps since the last call. */
   take(stats: readonly ProxyStats[], now: NodeGauges, steps: number): Frame | null {
-    for (const threadStats of stats) this.#count(threadStats);
+    const previous = this.#totals;
+    this.#totals = totalsOf(stats);
+    if (previous === null) return null;
     const total = new Load();
-    const rows = new Map<string, Load>();
-    for (const counter of this.#counters.values()) {
-      if (counter.isEmpty) this.#counters.delete(counter.key);
-      const load = counter.takeDelta(steps);
-      if (!load.isIdle) rows.set(counter.key, load);
+    const loads = new Loads();
+    for (const [key, counts] of this.#totals) {
+      const load = increase(previous.of(key), counts, steps);
+      if (!load.isIdle) loads.set(key, load);
       total.add(load.packed());
     }
-    for (const [key, connections] of now.backends) {
-      const load = rows.get(key) ?? new Load();
-      load.connections = connections;
-      rows.set(this.#counter(key).key, load);
-    }
-    for (const [key, load] of rows) load.isDown = now.isDown(key);
+    for (const [key, connections] of now.backends) loads.of(key).connections = connections;
+    for (const [key, load] of loads) load.isDown = now.isDown(key);
     total.connections = now.connections;
-    const isFirst = !this.#started;
-    this.#started = true;
-    return isFirst ? null : { total: total.packed(), ...packRows(rows) };
+    const { keys, rows } = packRows(loads);
+    this.#keys = new Map(keys.map((key) => [key, this.#keys.get(key) ?? key]));
+    return { total: total.packed(), keys: [...this.#keys.values()], rows };
   }
+}
 
-  #counter(key: string): Counter {
-    return this.#counters.getOrInsertComputed(key, () => new Counter(key));
-  }
-
-  #count({ requests, latencies, failures = [] }: ProxyStats): void {
-    for (const [, pool, backend, , count] of requests) this.#counter(`${pool}/${backend}`).add(REQUESTS, count);
+function totalsOf(stats: readonly ProxyStats[]): Loads {
+  const totals = new Loads();
+  for (const { requests, latencies, failures = [] } of stats) {
+    for (const [, pool, backend, , count] of requests) totals.of(`${pool}/${backend}`).requests += count;
     for (const [, pool, backend, , isRetried, count] of failures)
-      if (!isRetried) this.#counter(`${pool}/${backend}`).add(ERRORS, count);
-    for (const [pool, backend, buckets] of latencies) {
-      const counter = this.#counter(`${pool}/${backend}`);
-      for (const [bucket, count] of buckets.entries()) counter.add(FIRST_BUCKET + bucket, count);
-    }
+      if (!isRetried) totals.of(`${pool}/${backend}`).errors += count;
+    for (const [pool, backend, buckets] of latencies) addBuckets(totals.of(`${pool}/${backend}`), buckets, 0, 1);
   }
+  return totals;
+}
+
+function increase(before: Load, after: Load, steps: number): Load {
+  const perStep = (from: number, to: number): number => Math.max(0, Math.round((to - from) / steps));
+  const load = new Load();
+  load.requests = perStep(before.requests, after.requests);
+  load.errors = perStep(before.errors, after.errors);
+  for (const [bucket, count] of after.buckets.entries())
+    load.buckets[bucket] = perStep(before.buckets[bucket] ?? 0, count);
+  return load;
 }
 
 /** Packs the rows of a frame. If there are too many, the least busy ones are summed into one row. */

@@ -39,8 +39,8 @@ function* routeRows(reports: readonly RouteCounts[]): Generator<RouteRow> {
     for (const [position, key] of keys.entries()) yield { key, counts, at: position * ROUTE_COUNTS_LENGTH };
 }
 
-/** Loads by key. Their field `connections` holds the number of queued requests. */
-class Loads extends Map<string, Load> {
+/** Loads by key. */
+export class Loads extends Map<string, Load> {
   of(key: string): Load {
     return this.getOrInsertComputed(key, () => new Load());
   }
@@ -55,6 +55,7 @@ class Loads extends Map<string, Load> {
   }
 }
 
+/** The field `connections` of these loads holds the number of queued requests. */
 class Counts {
   readonly listeners = new Loads();
   readonly routes = new Loads();
@@ -138,7 +139,7 @@ export async function countTraffic(period: Period, listenerOf: ListenerLookup): 
 /** Returns the part of a key before its first slash. */
 export const parentOf = (key: string): string => key.slice(0, key.indexOf('/'));
 
-function addBuckets({ buckets }: Load, from: ArrayLike<number>, at: number, sign: number): void {
+export function addBuckets({ buckets }: Load, from: ArrayLike<number>, at: number, sign: number): void {
   for (let bucket = 0; bucket < BUCKETS_COUNT; bucket++)
     buckets[bucket] = (buckets[bucket] ?? 0) + sign * (from[at + bucket] ?? 0);
 }
