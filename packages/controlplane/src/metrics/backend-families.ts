@@ -7,17 +7,9 @@ import {
   type RoutingSnapshot,
   type SharedMemory,
 } from '@flotilla/shared';
-import { type Family, sample } from './exposition.ts';
+import { type Family, family, type Sample } from './exposition.ts';
 import type { Shares } from './shares.ts';
 
-const HELP = {
-  flotilla_backend_up: '1: up, 0: down or ejected, -1: not checked yet.',
-  flotilla_backend_weight: 'Configured weight; 0 if the backend gets no new requests.',
-  flotilla_backend_connections: 'Open requests and tunnels from this node.',
-  flotilla_backend_share_ratio: "Share of the pool's requests on this node in the last minute.",
-} as const;
-
-type Name = keyof typeof HELP;
 const UP: Readonly<Record<string, number>> = { up: 1, unknown: -1 };
 
 export function backendLoads(
@@ -43,23 +35,28 @@ export function backendFamilies(
   overlay: HealthOverlay,
 ): Family[] {
   const localVerdict = overlayVerdicts(overlay);
-  const lines: Record<Name, string[]> = {
-    flotilla_backend_up: [],
-    flotilla_backend_weight: [],
-    flotilla_backend_connections: [],
-    flotilla_backend_share_ratio: [],
-  };
-  const add = (name: Name, pool: string, backend: string, value: number): void =>
-    void lines[name].push(sample(name, { pool, backend }, value));
+  const up: Sample[] = [];
+  const weights: Sample[] = [];
   for (const { name: pool, backends } of snapshot?.pools ?? []) {
-    for (const { id, verdict, weight, state } of backends) {
-      add('flotilla_backend_up', pool, id, UP[reportedVerdict(localVerdict(pool, id) ?? verdict)] ?? 0);
-      add('flotilla_backend_weight', pool, id, state === 'enabled' ? weight : 0);
+    for (const { id: backend, verdict, weight, state } of backends) {
+      up.push([{ pool, backend }, UP[reportedVerdict(localVerdict(pool, backend) ?? verdict)] ?? 0]);
+      weights.push([{ pool, backend }, state === 'enabled' ? weight : 0]);
     }
   }
-  for (const { pool, backend, share, open } of backendLoads(snapshot, memory, shares)) {
-    add('flotilla_backend_connections', pool, backend, open);
-    if (share !== null) add('flotilla_backend_share_ratio', pool, backend, share);
-  }
-  return (Object.keys(HELP) as Name[]).map((name) => ({ name, type: 'gauge', help: HELP[name], lines: lines[name] }));
+  const loads = backendLoads(snapshot, memory, shares);
+  const connections = loads.map(({ pool, backend, open }): Sample => [{ pool, backend }, open]);
+  const ratios = loads.flatMap(({ pool, backend, share }): Sample[] =>
+    share === null ? [] : [[{ pool, backend }, share]],
+  );
+  return [
+    family('gauge', 'flotilla_backend_up', '1: up, 0: down or ejected, -1: not checked yet.', up),
+    family('gauge', 'flotilla_backend_weight', 'Configured weight; 0 if the backend gets no new requests.', weights),
+    family('gauge', 'flotilla_backend_connections', 'Open requests and tunnels from this node.', connections),
+    family(
+      'gauge',
+      'flotilla_backend_share_ratio',
+      "Share of the pool's requests on this node in the last minute.",
+      ratios,
+    ),
+  ];
 }

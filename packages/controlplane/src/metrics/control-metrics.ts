@@ -7,7 +7,7 @@ import { bugCount } from '@flotilla/shared/runtime';
 import { Counter, Gauge, Histogram, Registry } from 'prom-client';
 import { DurationHistogram } from './duration-histogram.ts';
 import { EventLoopDelay } from './event-loop.ts';
-import { type Family, render, sample } from './exposition.ts';
+import { type Family, family, render } from './exposition.ts';
 
 const FAST_BUCKETS = [0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5];
 const STALL_BUCKETS = [0.1, 0.2, 0.3, 0.5, 1, 2, 5];
@@ -16,27 +16,11 @@ const PROBES = {
   help: 'Duration of health checks by this node.',
   buckets: FAST_BUCKETS,
 };
-const BUGS = {
-  name: 'flotilla_unexpected_errors_total',
-  help: 'Errors in background tasks and the API that indicate a bug. The log has the details.',
-};
-
-export interface RaftGauges {
-  readonly isLeader: boolean;
-  readonly hasLeader: boolean;
-  readonly term: number;
-  readonly commitIndex: number;
-  readonly appliedIndex: number;
-  /** Number of entries that each peer lags behind. Only known on the leader. */
-  readonly peerLags: readonly (readonly [peer: string, entries: number])[];
-  readonly revision: number;
-  /** Members whose state differs from that of the majority. */
-  readonly fencedCount: number;
-}
+const BUGS_HELP = 'Errors in background tasks and the API that indicate a bug. The log has the details.';
 
 export class ControlMetrics {
-  readonly registry = new Registry();
-  readonly #loop = new EventLoopDelay(this.registry);
+  readonly #registry = new Registry();
+  readonly #loop = new EventLoopDelay(this.#registry);
   readonly #probesByPool = new Map<string, DurationHistogram>();
   readonly #commits = durations('raft_commit_seconds', 'Time from proposing a command to applying it on this node.');
   readonly #fsyncs = durations('raft_fsync_seconds', 'Duration of a synced write to the log.');
@@ -44,17 +28,14 @@ export class ControlMetrics {
     'config_propagation_seconds',
     'Time until all proxy threads use a configuration change.',
   );
-  readonly #gauges: Readonly<Record<'leader' | 'known' | 'term' | 'commit' | 'applied' | 'revision' | 'fenced', Gauge>>;
   readonly #pinsSkipped: Counter;
-  readonly #lag: Gauge;
   /** Callbacks for the Raft node and its transport. */
   readonly raft: RaftMetrics;
 
   constructor(version: string) {
-    const registers = [this.registry];
+    const registers = [this.#registry];
     const build = { name: 'flotilla_build_info', help: 'Always 1; the label is the version of the running node.' };
     new Gauge({ ...build, registers, labelNames: ['version'] }).set({ version }, 1);
-    const gauge = (name: string, help: string) => new Gauge({ name: `flotilla_${name}`, help, registers });
     const changes = new Counter({
       name: 'flotilla_raft_leader_changes_total',
       help: 'Leader changes seen by this node.',
@@ -97,23 +78,6 @@ export class ControlMetrics {
       messageDropped: (lane, reason) => dropped.inc({ lane, reason }),
       connectionRefused: (code) => refused.inc({ code }),
     };
-    this.#gauges = {
-      leader: gauge('raft_is_leader', '1 on the leader.'),
-      known: gauge('raft_has_leader', '1 if this node knows a leader.'),
-      term: gauge('raft_term', 'Raft term.'),
-      commit: gauge('raft_commit_index', 'Last committed log index known to this node.'),
-      applied: gauge('raft_applied_index', 'Last log index applied by this node.'),
-      revision: gauge('config_revision', 'Index of the last configuration change.'),
-      fenced: gauge('members_fenced', 'Nodes whose state differs from the majority, including those that are healing.'),
-    };
-    // Omit these gauges until the state is known, because zero would look like an empty state.
-    for (const unknown of ['term', 'commit', 'applied', 'revision'] as const) this.#gauges[unknown].remove();
-    this.#lag = new Gauge({
-      name: 'flotilla_raft_peer_lag_entries',
-      help: 'Log entries that a member has yet to receive; only on the leader.',
-      registers,
-      labelNames: ['peer'],
-    });
   }
 
   probed(pool: string, seconds: number): void {
@@ -136,31 +100,18 @@ export class ControlMetrics {
     return Math.round(this.#loop.meanMs * 100) / 100;
   }
 
-  async text(values: RaftGauges | null, families: readonly Family[]): Promise<string> {
-    if (values !== null) this.#set(values);
+  async text(families: readonly Family[]): Promise<string> {
     this.#loop.collect();
     const own = [this.#commits, this.#fsyncs, this.#propagation].map((histogram) => histogram.family());
     const lines = [...this.#probesByPool].flatMap(([pool, histogram]) => histogram.lines({ pool }));
     own.push({ name: PROBES.name, help: PROBES.help, type: 'histogram', lines });
-    own.push({ ...BUGS, type: 'counter', lines: [sample(BUGS.name, {}, bugCount())] });
-    return `${await this.registry.metrics()}\n${render([...own, ...families])}`;
+    own.push(family('counter', 'flotilla_unexpected_errors_total', BUGS_HELP, [[{}, bugCount()]]));
+    return `${await this.#registry.metrics()}\n${render([...own, ...families])}`;
   }
 
   close(): void {
     this.#loop.close();
-    this.registry.clear();
-  }
-
-  #set(values: RaftGauges): void {
-    this.#gauges.leader.set(values.isLeader ? 1 : 0);
-    this.#gauges.known.set(values.hasLeader ? 1 : 0);
-    this.#gauges.term.set(values.term);
-    this.#gauges.commit.set(values.commitIndex);
-    this.#gauges.applied.set(values.appliedIndex);
-    this.#gauges.revision.set(values.revision);
-    this.#gauges.fenced.set(values.fencedCount);
-    this.#lag.reset();
-    for (const [peer, entries] of values.peerLags) this.#lag.set({ peer }, entries);
+    this.#registry.clear();
   }
 }
 

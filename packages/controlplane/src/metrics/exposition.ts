@@ -13,23 +13,21 @@ export interface Family {
   readonly lines: readonly string[];
 }
 
+export type Sample = readonly [labels: Labels, value: number];
+
+export function family(type: 'counter' | 'gauge', name: string, help: string, samples: readonly Sample[]): Family {
+  return { name, type, help, lines: samples.map(([labels, value]) => sample(name, labels, value)) };
+}
+
 class Sums {
-  readonly #values = new Map<string, { labels: Labels; value: number }>();
+  readonly #samples = new Map<string, [labels: Labels, value: number]>();
 
   add(labels: Labels, value: number): void {
-    const key = JSON.stringify(labels);
-    const known = this.#values.get(key);
-    if (known === undefined) this.#values.set(key, { labels, value });
-    else known.value += value;
+    this.#samples.getOrInsert(JSON.stringify(labels), [labels, 0])[1] += value;
   }
 
   family(name: string, type: 'counter' | 'gauge', help: string): Family {
-    return {
-      name,
-      type,
-      help,
-      lines: [...this.#values.values()].map(({ labels, value }) => sample(name, labels, value)),
-    };
+    return family(type, name, help, [...this.#samples.values()]);
   }
 }
 
@@ -94,21 +92,24 @@ export function trafficFamilies(stats: readonly ProxyStats[]): Family[] {
 
 function durations(stats: readonly ProxyStats[]): Family {
   const name = 'flotilla_request_duration_seconds';
-  const rows = new Map<string, { labels: Labels; buckets: number[]; sum: number }>();
-  for (const [listener, pool, buckets, sumSeconds] of stats.flatMap((thread) => thread.durations)) {
-    const key = `${listener}\n${pool}`;
-    const row = rows.get(key) ?? { labels: { listener, pool }, buckets: buckets.map(() => 0), sum: 0 };
-    buckets.forEach((count, at) => (row.buckets[at] = (row.buckets[at] ?? 0) + count));
-    row.sum += sumSeconds;
-    rows.set(key, row);
+  const lines = sumHistograms(stats.flatMap((thread) => thread.durations)).flatMap(([listener, pool, buckets, sum]) =>
+    histogramLines(name, { listener, pool }, buckets, sum),
+  );
+  const help = 'Time from the first byte of the request to the last byte of the response.';
+  return { name, type: 'histogram', help, lines };
+}
+
+type HistogramRow = readonly [label: string, otherLabel: string, buckets: readonly number[], sumSeconds: number];
+
+/** Adds up the histograms that have the same two labels. */
+export function sumHistograms(rows: readonly HistogramRow[]): HistogramRow[] {
+  const sums = new Map<string, HistogramRow>();
+  for (const [label, otherLabel, buckets, seconds] of rows) {
+    const key = `${label}\n${otherLabel}`;
+    const [, , known = [], knownSeconds = 0] = sums.get(key) ?? [];
+    sums.set(key, [label, otherLabel, buckets.map((count, at) => count + (known[at] ?? 0)), knownSeconds + seconds]);
   }
-  const lines = [...rows.values()].flatMap(({ labels, buckets, sum }) => histogramLines(name, labels, buckets, sum));
-  return {
-    name,
-    type: 'histogram',
-    help: 'Time from the first byte of the request to the last byte of the response.',
-    lines,
-  };
+  return [...sums.values()];
 }
 
 /** Formats a histogram of durations. `buckets` has a non-cumulative count for each bound and +Inf. */

@@ -2,15 +2,14 @@
  * Builds the response to `GET /metrics` from the counters of the proxy threads, the backends, the features and Raft.
  */
 import type { BackendLoad, ProxyStats, ReadyResponse } from '@flotilla/shared';
-import { nameOf } from '../host/cluster-host.ts';
 import { COLLECT_TIMEOUT_MS, SHARE_FIRST_SAMPLE_MS } from '../limits.ts';
 import { backendFamilies, backendLoads } from '../metrics/backend-families.ts';
 import { BackendLatencies } from '../metrics/backend-latencies.ts';
-import type { ControlMetrics, RaftGauges } from '../metrics/control-metrics.ts';
+import type { ControlMetrics } from '../metrics/control-metrics.ts';
 import { currentStats } from '../metrics/current-stats.ts';
 import { trafficFamilies } from '../metrics/exposition.ts';
 import { freeBytesOf } from '../metrics/free-space.ts';
-import { nodeFamilies, type NodeGauges } from '../metrics/node-families.ts';
+import { nodeFamilies, raftFamilies } from '../metrics/node-families.ts';
 import { dnsPools, poolFamily } from '../metrics/pool-family.ts';
 import { Shares } from '../metrics/shares.ts';
 import type { ControlLinks, ControlSettings } from '../ports.ts';
@@ -49,7 +48,7 @@ export class Scrape {
   }
 
   /** Renders all metrics. `member` is null until the state is complete. */
-  async text(member: Member | null, { ready, operational, stale, stalled = false }: ReadyResponse): Promise<string> {
+  async text(member: Member | null, view: ReadyResponse): Promise<string> {
     const { publisher, metrics, links, settings } = this.#options;
     const stats = await publisher.collect(COLLECT_TIMEOUT_MS);
     this.sampleShares([...stats, ...(member?.trafficStats() ?? [])]);
@@ -63,46 +62,11 @@ export class Scrape {
     );
     const traffic = trafficFamilies(state === undefined ? stats : stats.map((thread) => currentStats(thread, state)));
     const latencies = this.#latencies.families(stats, (key) => state?.backends.has(key) ?? true);
-    const node = nodeFamilies({
-      ready: settings.witness === true ? null : ready,
-      operational: settings.witness === true ? null : operational,
-      service: serviceOf(member),
-      isStoreUp: isStoreUp(member),
-      isWorking: !stale,
-      isStalled: stalled,
-      // This call could hang too, and with it the metrics that report the disk.
-      freeBytes: stalled ? null : await freeBytesOf(settings.dataDir),
-    });
+    // This call could hang too, and with it the metrics that report the disk.
+    const freeBytes = view.stalled === true ? null : await freeBytesOf(settings.dataDir);
+    const host = member?.host ?? null;
+    const node = [...raftFamilies(host), ...nodeFamilies(view, settings.witness === true, host, freeBytes)];
     const features = this.#options.features().flatMap((feature) => feature.metrics?.(member) ?? []);
-    const families = [...traffic, ...backends, ...latencies, pools, ...features];
-    return metrics.text(raftGauges(member), [...node, ...families]);
+    return metrics.text([...node, ...traffic, ...backends, ...latencies, pools, ...features]);
   }
-}
-
-function isStoreUp(member: Member | null): boolean | null {
-  const store = member?.host.status().store;
-  return store === undefined ? null : store.fault === null;
-}
-
-function serviceOf(member: Member | null): NodeGauges['service'] {
-  if (member === null) return null;
-  const { state, nodeId } = member.host;
-  const row = state.drains.get(nodeId);
-  return { draining: row !== undefined, fenced: row?.fence !== undefined };
-}
-
-function raftGauges(member: Member | null): RaftGauges | null {
-  const host = member?.host;
-  if (host === undefined) return null;
-  const { role, leader, term, commit, applied, peers, lastIndex } = host.status();
-  return {
-    isLeader: role === 'leader',
-    hasLeader: leader !== null,
-    term,
-    commitIndex: commit,
-    appliedIndex: applied,
-    peerLags: peers.map(({ id, match }) => [nameOf(id), Math.max(0, lastIndex - match)] as const),
-    revision: host.revision,
-    fencedCount: [...host.state.drains.entries()].filter(([, { fence }]) => fence !== undefined).length,
-  };
 }

@@ -4,14 +4,13 @@
  */
 import { allocateMemoryReports, countOpenItems, MEMORY_PRESSURES } from '@flotilla/shared';
 import { alignedInterval, readMemory } from '@flotilla/shared/runtime';
-import { sample } from '../../metrics/exposition.ts';
+import { family, type Sample } from '../../metrics/exposition.ts';
 import { gauge } from '../../metrics/node-families.ts';
 import type { Feature } from '../../node/feature.ts';
 import type { Finding } from '../../node/finding.ts';
 
 /** A proxy thread keeps each step for longer than this. */
 const POLL_MS = 500;
-const SECONDS_METRIC = 'flotilla_memory_pressure_seconds_total';
 const STEPS = MEMORY_PRESSURES.slice(1);
 const EFFECTS = ['responses are sent uncompressed', 'transfers are slowed', 'new connections and requests are refused'];
 
@@ -42,16 +41,17 @@ export const memory: Feature = ({ publisher, links, log }) => {
   return {
     metrics() {
       const { limitBytes, availableBytes } = read();
+      const times = STEPS.map((name, at): Sample => [{ step: name }, seconds[at] ?? 0]);
       return [
         gauge('memory_limit_bytes', 'The memory limit of the container or machine.', limitBytes),
         gauge('memory_available_bytes', 'The part of the memory limit that is free or reclaimable.', availableBytes),
         gauge('memory_pressure', '0 normally, 1 if sending uncompressed, 2 if also slowing, 3 if also refusing.', step),
-        {
-          name: SECONDS_METRIC,
-          help: 'The time for which each step against low memory was in effect.',
-          type: 'counter',
-          lines: STEPS.map((name, at) => sample(SECONDS_METRIC, { step: name }, seconds[at] ?? 0)),
-        },
+        family(
+          'counter',
+          'flotilla_memory_pressure_seconds_total',
+          'The time for which each step against low memory was in effect.',
+          times,
+        ),
       ];
     },
     attach(member) {

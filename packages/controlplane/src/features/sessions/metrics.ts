@@ -1,15 +1,15 @@
 /** The metrics and warnings of session affinity. */
 import type { RoutingSnapshot } from '@flotilla/shared';
-import { type Family, sample } from '../../metrics/exposition.ts';
+import { type Family, family, type Sample } from '../../metrics/exposition.ts';
+import { gauge } from '../../metrics/node-families.ts';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 
 /** Each tick frees some room in a full table, so a warning at exactly 100 % would flap. */
 const FULL_RATIO = 0.95;
 
 export function usageFamily(state: ReadonlyState | null): Family {
-  const name = 'flotilla_pin_table_usage_ratio';
-  const lines = state === null ? [] : [sample(name, {}, state.pins.size / state.pins.maxCount)];
-  return { name, type: 'gauge', help: 'Fraction of the table of sticky sessions that is in use.', lines };
+  const ratio = state && state.pins.size / state.pins.maxCount;
+  return gauge('pin_table_usage_ratio', 'Fraction of the table of sticky sessions that is in use.', ratio);
 }
 
 export function fullTableWarnings({ pins, pools }: ReadonlyState): string[] {
@@ -25,6 +25,6 @@ export function fullTableWarnings({ pins, pools }: ReadonlyState): string[] {
 /** The number of pins of each pool whose affinity uses the pin table. */
 export function pinFamily(snapshot: RoutingSnapshot | null, countOf: (pool: string) => number): Family {
   const pools = (snapshot?.pools ?? []).filter(({ affinity }) => affinity !== null && affinity.type !== 'cookie');
-  const lines = pools.map(({ name }) => sample('flotilla_pins', { pool: name }, countOf(name)));
-  return { name: 'flotilla_pins', type: 'gauge', help: 'Sticky sessions.', lines };
+  const samples = pools.map(({ name }): Sample => [{ pool: name }, countOf(name)]);
+  return family('gauge', 'flotilla_pins', 'Sticky sessions.', samples);
 }

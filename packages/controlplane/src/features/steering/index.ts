@@ -10,7 +10,6 @@ import { whileConfigured } from '../../node/while-configured.ts';
 import type { Changes, ReadonlyState } from '../../state-machine/index.ts';
 import { activeSteering } from '../configuration/state/index.ts';
 import { LocalDns } from './dns/local.ts';
-import { dnsNames } from './dns/name-status.ts';
 import { AddressFindings, ownFindings } from './findings.ts';
 import { kernelStats } from './kernel-stats.ts';
 import { rejectLastRouteDrain } from './last-route.ts';
@@ -38,18 +37,7 @@ declare module '../../node/member-hooks.ts' {
 
 export const steering: Feature = (node) => ({
   routes: (app) => steeringRoutes(app, { ...node.api, steering: () => node.gate.member?.service('steering') }),
-  metrics(member) {
-    if (member === null) return steeringFamilies(null, null);
-    const { status, dns, longestStallMs } = member.service('steering');
-    const { state } = member.host;
-    const names = dnsNames(state, dns.overlay);
-    return steeringFamilies(status, {
-      state,
-      names,
-      stallMs: longestStallMs,
-      isWitness: node.settings.witness === true,
-    });
-  },
+  metrics: steeringFamilies,
   clusterFindings: () => node.gate.member?.service('addressFindings').list() ?? [],
   attach(member) {
     const { host } = member;
