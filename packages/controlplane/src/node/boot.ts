@@ -67,11 +67,7 @@ export interface BootOptions {
 export class Boot {
   readonly #settings: ControlSettings;
   #credentials: Credentials;
-  readonly #log: Logger;
-  readonly #metrics: RaftMetrics;
-  readonly #activeIndex: () => Promise<Index>;
-  readonly #openLog: OpenExternalLog | undefined;
-  readonly #onFatal: (error: Error) => void;
+  readonly #options: BootOptions;
   readonly #abort = new AbortController();
   #storage: LevelStorage | null = null;
   #transport: TcpTransport | null = null;
@@ -81,14 +77,10 @@ export class Boot {
   /** True if the disk has no cluster data yet, so there is no state to wait for. */
   unformed = false;
 
-  constructor(settings: ControlSettings, { log, metrics, activeIndex, openLog, onFatal }: BootOptions) {
+  constructor(settings: ControlSettings, options: BootOptions) {
     this.#settings = settings;
     this.#credentials = settings;
-    this.#log = log;
-    this.#metrics = metrics;
-    this.#activeIndex = activeIndex;
-    this.#openLog = openLog;
-    this.#onFatal = onFatal;
+    this.#options = options;
   }
 
   get raftAddress(): HostPort {
@@ -124,26 +116,27 @@ export class Boot {
 
   async #open(api: string): Promise<Opened> {
     const settings = this.#settings;
+    const { log, openLog, onFatal } = this.#options;
     this.progress = 'opening the store';
-    const successor = await prepareDataDirectory(settings, this.#log);
+    const successor = await prepareDataDirectory(settings, log);
     const directory = joinPath(settings.dataDir, 'raft');
     // Refuse before the store is created, because `flotilla join` and `restore` do not touch a directory that has one.
-    if (this.#openLog === undefined && !existsSync(directory)) assertMayCreateCluster(settings);
+    if (openLog === undefined && !existsSync(directory)) assertMayCreateCluster(settings);
     const storage = (this.#storage = new LevelStorage({ directory }));
     const recovered = await storage.open();
     this.unformed = recovered.identity === null;
     // Wait for the proxy threads before listening: once peers learn this node's cluster ID, they expect a working
     // member.
-    const activeIndex = this.unformed ? 0 : await this.#activeIndex();
+    const activeIndex = this.unformed ? 0 : await this.#options.activeIndex();
     const replica = await replicaOf({ storage, recovered, name: settings.nodeId });
-    reportDataOfOtherNode(nameOf(replica), settings, this.#log);
-    if (this.#openLog !== undefined)
-      return this.#openExternal(this.#openLog, { api, replica, storage, recovered, activeIndex, successor });
+    reportDataOfOtherNode(nameOf(replica), settings, log);
+    if (openLog !== undefined)
+      return this.#openExternal(openLog, { api, replica, storage, recovered, activeIndex, successor });
     if (this.unformed && recovered.faults.length === 0) assertMayCreateCluster(settings);
     const transport = (this.#transport = this.#createTransport(replica));
     await whenAddressExists(
       () => transport.listen(),
-      (reason) => this.#log.warn({ reason }, 'waiting for this machine to get the address in raftListen'),
+      (reason) => log.warn({ reason }, 'waiting for this machine to get the address in raftListen'),
     );
     this.#port = transport.port;
     const raftAddress = formatHostPort(settings.raftAdvertise ?? this.raftAddress);
@@ -162,7 +155,7 @@ export class Boot {
             onAddress: (member, address) => void learnedAddresses.set(member, address),
             onProgress: (text) => (this.progress = text),
             signal: this.#abort.signal,
-            log: this.#log,
+            log,
           })
         : [];
     const formed = await formCluster({
@@ -172,10 +165,10 @@ export class Boot {
       clusterName: settings.clusterName,
       peers,
       join: settings.join !== null,
-      logger: this.#log,
+      logger: log,
       signal: this.#abort.signal,
     });
-    watchForSurvivors({ settings, transport, recovered: formed }, this.#onFatal);
+    watchForSurvivors({ settings, transport, recovered: formed }, onFatal);
     this.progress = 'reading the state';
     const known = withCommitted(formed, activeIndex);
     const machine = this.#createMachine();
@@ -243,8 +236,8 @@ export class Boot {
     return {
       storage,
       stateMachine: machine,
-      logger: this.#log,
-      metrics: this.#metrics,
+      logger: this.#options.log,
+      metrics: this.#options.metrics,
       digestEvery: DIGEST_EVERY_COUNT,
       ...snapshotPolicy(this.#settings.snapshotEvery ?? null),
     };
@@ -262,8 +255,8 @@ export class Boot {
       secret: secrets[0],
       maxStallMs,
       hungAfterMs: CONTROL_HUNG_AFTER_MS,
-      logger: this.#log,
-      metrics: this.#metrics,
+      logger: this.#options.log,
+      metrics: this.#options.metrics,
       ...(raftAdvertise === null ? {} : { advertise: raftAdvertise }),
       ...(tls === null ? {} : { tls }),
     });

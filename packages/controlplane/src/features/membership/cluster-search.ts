@@ -6,38 +6,27 @@
  */
 import type { PeerContact } from '@flotilla/raft';
 import { errorText, formatHostPort, type HostPort, parseHostPort } from '@flotilla/shared';
-import { alignedInterval, type Logger } from '@flotilla/shared/runtime';
+import { alignedInterval } from '@flotilla/shared/runtime';
 import { nameOf } from '../../host/cluster-host.ts';
+import type { NodeServices } from '../../node/feature.ts';
+import type { Member } from '../../node/member.ts';
 import { callJoinAddress } from '../../rpc/node-call.ts';
-import type { NodeTls } from '../../rpc/node-tls.ts';
 import { SEARCH_EVERY_MS, SEARCH_LOG_EVERY_MS, SEARCH_LOG_AFTER_MS } from './limits.ts';
-
-export interface ClusterSearchOptions {
-  readonly contacts: () => readonly PeerContact[];
-  /** Returns false while a leader is known, and permanently once this node has reached a quorum. */
-  readonly isLost: () => boolean;
-  /** The Raft address that this node advertises. */
-  readonly ownAddress: string;
-  /** The API address of a member, if one is configured. */
-  readonly join: HostPort | null;
-  readonly joinToken: string | null;
-  readonly tls: () => NodeTls | null;
-  readonly onFound: (addresses: ReadonlyMap<string, HostPort>) => void;
-  readonly log: Logger;
-}
 
 export class ClusterSearch {
   /** The Raft addresses that the member in FLOTILLA_JOIN has listed last. */
   found: readonly HostPort[] = [];
-  readonly #options: ClusterSearchOptions;
+  readonly #node: NodeServices;
+  readonly #member: Member;
   readonly #startedMs = performance.now();
   readonly #stopTimer: () => void;
   #queryError = '';
   #isQuerying = false;
   #loggedMs = -Infinity;
 
-  constructor(options: ClusterSearchOptions) {
-    this.#options = options;
+  constructor(node: NodeServices, member: Member) {
+    this.#node = node;
+    this.#member = member;
     this.#stopTimer = alignedInterval(SEARCH_EVERY_MS, () => this.#check());
   }
 
@@ -47,8 +36,8 @@ export class ClusterSearch {
 
   /** Explains why the peers are unreachable. Empty if they were found, or during the grace period after startup. */
   reasons(): string[] {
-    const { contacts, isLost, ownAddress } = this.#options;
-    if (performance.now() - this.#startedMs < SEARCH_LOG_AFTER_MS || !isLost()) return [];
+    const { contacts, raftAddress: ownAddress } = this.#member.options;
+    if (performance.now() - this.#startedMs < SEARCH_LOG_AFTER_MS || !this.#isLost) return [];
     const known = contacts();
     const missing = known.filter(({ reached }) => !reached).map(describe);
     const oneWay = known.filter(({ reached, heard }) => reached && !heard).map(({ replica }) => nameOf(replica));
@@ -60,9 +49,14 @@ export class ClusterSearch {
     return missing;
   }
 
+  /** False while a leader is known, and permanently once this node has reached a quorum. */
+  get #isLost(): boolean {
+    return !this.#member.tasks.caughtUp && this.#member.host.status().leader === null;
+  }
+
   #check(): void {
-    const { isLost, join, log } = this.#options;
-    if (!isLost()) {
+    const { join } = this.#node.settings;
+    if (!this.#isLost) {
       this.#queryError = '';
       return;
     }
@@ -70,19 +64,21 @@ export class ClusterSearch {
     const nowMs = performance.now();
     if (reasons.length > 0 && nowMs - this.#loggedMs >= SEARCH_LOG_EVERY_MS) {
       this.#loggedMs = nowMs;
-      log.warn({ reasons, hint: HINT }, 'cannot find the other members');
+      this.#node.log.warn({ reasons, hint: HINT }, 'cannot find the other members');
     }
     if (join !== null && !this.#isQuerying) void this.#queryMembers(join);
   }
 
   async #queryMembers(join: HostPort): Promise<void> {
-    const { joinToken, tls, onFound } = this.#options;
+    const { settings, tls } = this.#node;
     const call = { api: join, method: 'GET', path: '/v1/members', body: null } as const;
     this.#isQuerying = true;
     try {
-      const addresses = parseMemberAddresses(await callJoinAddress({ ...call, tls: tls() }, joinToken));
+      const addresses = parseMemberAddresses(
+        await callJoinAddress({ ...call, tls: tls() }, settings.joinToken ?? null),
+      );
       this.found = [...addresses.values()];
-      onFound(addresses);
+      this.#member.learnAddresses(addresses);
       this.#queryError = '';
     } catch (error) {
       this.#queryError = `${formatHostPort(join)} (join) did not list the members: ${errorText(error)}`;

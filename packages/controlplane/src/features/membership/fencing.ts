@@ -4,7 +4,7 @@ import { logFailure, type Logger } from '@flotilla/shared/runtime';
 import { type ClusterHost, nameOf } from '../../host/cluster-host.ts';
 import { clusterLevel, commandLevel, differences } from '../../state-machine/index.ts';
 import { TRANSFER_TIMEOUT_MS } from './limits.ts';
-import { healthySuccessor } from './replacement.ts';
+import { leaderCandidates } from './replacement.ts';
 import { readFence } from './state/fence.ts';
 import type { Inspection } from './state/commands.ts';
 
@@ -57,7 +57,7 @@ export class Fencing {
       }
     }
     if (readFence(state, nodeId)?.replica !== raft.replica) return;
-    const successor = healthySuccessor(host);
-    if (successor !== null) await raft.transferLeadership(successor, { timeoutMs: TRANSFER_TIMEOUT_MS });
+    const [successor] = leaderCandidates(host);
+    if (successor !== undefined) await raft.transferLeadership(successor, { timeoutMs: TRANSFER_TIMEOUT_MS });
   }
 }

@@ -2,6 +2,7 @@
 import { logFailure, type Logger } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import { nameOf } from '../../host/cluster-host.ts';
+import type { Member } from '../../node/member.ts';
 import type { Peers } from '../../rpc/peers.ts';
 import { TRANSFER_TIMEOUT_MS } from './limits.ts';
 import { leaderCandidates } from './replacement.ts';
@@ -16,31 +17,20 @@ export function successorWithSpace(host: ClusterHost, peers: Peers): string | nu
   );
 }
 
-/** Transfers leadership because of low disk space, one attempt at a time. */
-export class LeaderHandover {
-  readonly #host: ClusterHost;
-  readonly #peers: Peers;
-  readonly #log: Logger;
-  #busy = false;
-
-  constructor(host: ClusterHost, peers: Peers, log: Logger) {
-    this.#host = host;
-    this.#peers = peers;
-    this.#log = log;
-  }
-
-  /** Call this while this node is the leader and its disk is nearly full. */
-  async run(): Promise<void> {
-    const successor = this.#busy ? null : successorWithSpace(this.#host, this.#peers);
+/** Returns the function to call while this node is the leader and its disk is nearly full. One attempt runs at a time. */
+export function leaderHandover({ host, peers }: Member, log: Logger): () => Promise<void> {
+  let isBusy = false;
+  return async () => {
+    const successor = isBusy ? null : successorWithSpace(host, peers);
     if (successor === null) return;
-    this.#busy = true;
+    isBusy = true;
     try {
-      const leader = await this.#host.raft.transferLeadership(successor, { timeoutMs: TRANSFER_TIMEOUT_MS });
-      this.#log.warn({ leader }, 'the disk is nearly full; another node leads now');
+      const leader = await host.raft.transferLeadership(successor, { timeoutMs: TRANSFER_TIMEOUT_MS });
+      log.warn({ leader }, 'the disk is nearly full; another node leads now');
     } catch (error) {
-      logFailure(this.#log, error, 'cannot transfer leadership yet', { heir: successor });
+      logFailure(log, error, 'cannot transfer leadership yet', { heir: successor });
     } finally {
-      this.#busy = false;
+      isBusy = false;
     }
-  }
+  };
 }

@@ -4,12 +4,13 @@
  * is persisted in the log or on disk before the next one, so the process may crash at any point.
  */
 import { randomBytes } from 'node:crypto';
-import type { ConfState } from '@flotilla/raft';
-import { errorText, type HostPort, parseHostPort } from '@flotilla/shared';
-import { alignedInterval, logFailure, type Logger } from '@flotilla/shared/runtime';
-import { type ClusterHost, replicasOf } from '../../host/cluster-host.ts';
+import { errorText, parseHostPort } from '@flotilla/shared';
+import { alignedInterval, logFailure } from '@flotilla/shared/runtime';
+import { replicasOf } from '../../host/cluster-host.ts';
 import { INCARNATION_BYTES } from '../../limits.ts';
+import type { NodeServices } from '../../node/feature.ts';
 import type { Finding } from '../../node/finding.ts';
+import type { Member } from '../../node/member.ts';
 import { forgetSuccessor, readSuccessor, type Successor, writeSuccessor } from '../../recovery/successor.ts';
 import {
   clusterLevel,
@@ -35,24 +36,10 @@ export function healedFindings(state: ReadonlyState, id: string): Finding[] {
   return [{ code: 'node-healed', subject: id, summary, sinceLogMs: healed.atMs, warnings }];
 }
 
-export interface HealingOptions {
-  readonly host: ClusterHost;
-  readonly dataDir: string;
-  /** The initial Raft configuration of the cluster. */
-  readonly initialConf: ConfState;
-  /** The successor record, if this process started as the successor of a fenced replica. */
-  readonly successor: Successor | null;
-  /** Asks the node at `address` for the replicas in its configuration. Empty if it belongs to another cluster. */
-  readonly membersBy: (address: HostPort) => Promise<readonly string[]>;
-  /** Whether the state is fully loaded. A partial state could show an outdated fence or outdated members. */
-  readonly isOpen: () => boolean;
-  /** Restarts all threads of this node. */
-  readonly restart: () => void;
-  readonly log: Logger;
-}
-
 export class Healing {
-  readonly #options: HealingOptions;
+  readonly #node: NodeServices;
+  readonly #member: Member;
+  readonly #dataDir: string;
   readonly #stopTimer: () => void;
   #busy = false;
   #isCatchingUp: boolean;
@@ -64,9 +51,11 @@ export class Healing {
   #sentMs = -Infinity;
   #hasLoggedDifferences = false;
 
-  constructor(options: HealingOptions) {
-    this.#options = options;
-    this.#isCatchingUp = options.successor !== null;
+  constructor(node: NodeServices, member: Member) {
+    this.#node = node;
+    this.#member = member;
+    this.#dataDir = node.settings.dataDir;
+    this.#isCatchingUp = member.options.successor !== null;
     this.#stopTimer = alignedInterval(HEALING_CHECK_MS, () => this.run());
   }
 
@@ -81,7 +70,7 @@ export class Healing {
 
   /** The fence on this replica, or null. The state of a fenced replica has diverged and must not be trusted. */
   get fence(): FenceRow | null {
-    const { state, nodeId, raft } = this.#options.host;
+    const { state, nodeId, raft } = this.#member.host;
     const fence = readFence(state, nodeId);
     return fence?.replica === raft.replica ? fence : null;
   }
@@ -94,10 +83,11 @@ export class Healing {
   }
 
   run(): void {
-    if (this.#busy || !this.#options.isOpen()) return;
+    // A partial state could show an outdated fence or outdated members.
+    if (this.#busy || !this.#member.opened) return;
     this.#busy = true;
     void this.#round()
-      .catch((error: unknown) => logFailure(this.#options.log, error, 'healing has to wait'))
+      .catch((error: unknown) => logFailure(this.#node.log, error, 'healing has to wait'))
       .finally(() => (this.#busy = false));
   }
 
@@ -106,7 +96,7 @@ export class Healing {
     const announced = await this.#acceptedSuccessor();
     if (announced !== null) return this.#restartAsSuccessor(announced);
     const { fence } = this;
-    if (fence === null || clusterLevel(this.#options.host.state) < commandLevel('fence.heal')) return undefined;
+    if (fence === null || clusterLevel(this.#member.host.state) < commandLevel('fence.heal')) return undefined;
     if (fence.differs === undefined) await this.#inspect(fence);
     else this.#logDifferences(fence.differs);
     if (fence.successor === undefined) return this.#announce(fence);
@@ -118,20 +108,20 @@ export class Healing {
    * notified of that, and its own log may end before the announcement or even before the fence.
    */
   async #acceptedSuccessor(): Promise<Successor | null> {
-    const { host, dataDir } = this.#options;
+    const { host } = this.#member;
     if (host.status().leader !== null) return null;
-    const record = readSuccessor(dataDir);
+    const record = readSuccessor(this.#dataDir);
     if (record?.replica !== host.raft.replica) return null;
     return (await this.#isReplaced(record.replica, record.successor)) ? record : null;
   }
 
   /** Finishes healing once the new replica has announced itself, which lifts the fence. */
   #finish(): void {
-    const { host, dataDir, log } = this.#options;
+    const { host } = this.#member;
     if (host.state.members.get(host.nodeId)?.replica !== host.raft.replica) return;
     this.#isCatchingUp = false;
-    forgetSuccessor(dataDir);
-    log.warn({ replica: host.raft.replica }, 'healed: using the state of the other nodes');
+    forgetSuccessor(this.#dataDir);
+    this.#node.log.warn({ replica: host.raft.replica }, 'healed: using the state of the other nodes');
   }
 
   /**
@@ -139,7 +129,7 @@ export class Healing {
    * them.
    */
   async #inspect({ replica }: FenceRow): Promise<void> {
-    const { host } = this.#options;
+    const { host } = this.#member;
     const sections = host.machine.inspection(host.nodeId);
     const nowMs = performance.now();
     if (sections === undefined || this.#sentCount >= INSPECTIONS_SENT_COUNT) return;
@@ -153,37 +143,38 @@ export class Healing {
     if (this.#hasLoggedDifferences) return;
     this.#hasLoggedDifferences = true;
     const where = differs === '' ? 'nothing any more' : differs;
-    this.#options.log.error({ where }, 'differences between the state of this node and the leader');
+    this.#node.log.error({ where }, 'differences between the state of this node and the leader');
   }
 
   async #announce({ replica }: FenceRow): Promise<void> {
-    const { host, dataDir, log } = this.#options;
+    const { host } = this.#member;
     const { nodeId: id, state, raft } = host;
     const { disk, leader } = host.status();
     this.#obstacle =
       healingObstacle(state, id) ?? (disk.full || disk.stalled ? 'its disk is full or does not respond' : '');
     this.#step = this.#obstacle === '' ? 'draining its traffic first' : '';
     if (this.#obstacle !== '' || state.drains.get(id)?.phase !== 'drained' || leader === raft.replica) return;
-    const before = readSuccessor(dataDir);
+    const before = readSuccessor(this.#dataDir);
     const generated = `${id}#${randomBytes(INCARNATION_BYTES).toString('hex')}`;
     const successor = before?.replica === replica ? before.successor : generated;
     const rows = [...state.members.entries()].map(([, row]) => row).filter((row) => row.id !== id);
     const members = rows.map((row) => ({ replica: row.replica, raft: row.raft }));
-    const record = { clusterId: raft.clusterId, conf: this.#options.initialConf, replica, successor, members };
+    const conf = this.#member.options.recovered.initialConf;
+    const record = { clusterId: raft.clusterId, conf, replica, successor, members };
     try {
-      await writeSuccessor(dataDir, { ...record, isMember: false });
+      await writeSuccessor(this.#dataDir, { ...record, isMember: false });
     } catch (error) {
       this.#step = '';
       this.#obstacle = `its disk failed: ${errorText(error)}`;
       return;
     }
     await host.proposeOwn({ type: 'fence.heal', id, replica, successor });
-    log.warn({ successor }, 'healing: this node rejoins as a new replica with the state of the other nodes');
+    this.#node.log.warn({ successor }, 'healing: this node rejoins as a new replica with the state of the other nodes');
   }
 
   async #awaitReplacement({ replica, successor = '' }: FenceRow): Promise<void> {
-    const { host, dataDir } = this.#options;
-    const record = readSuccessor(dataDir);
+    const { host } = this.#member;
+    const record = readSuccessor(this.#dataDir);
     if (record?.replica !== replica || record.successor !== successor) {
       this.#step = '';
       this.#obstacle = `its disk lacks the announced replica (${successor})`;
@@ -198,12 +189,11 @@ export class Healing {
   }
 
   async #restartAsSuccessor(record: Successor): Promise<void> {
-    const { dataDir, log, restart } = this.#options;
-    await writeSuccessor(dataDir, { ...record, isMember: true });
+    await writeSuccessor(this.#dataDir, { ...record, isMember: true });
     this.#step = 'restarting as a new replica';
-    log.warn({ successor: record.successor }, 'the cluster accepted the new replica; restarting');
+    this.#node.log.warn({ successor: record.successor }, 'the cluster accepted the new replica; restarting');
     this.close();
-    restart();
+    this.#node.links.onEnd?.('restart');
   }
 
   /**
@@ -213,7 +203,8 @@ export class Healing {
    * messages.
    */
   async #isReplaced(replica: string, successor: string): Promise<boolean> {
-    const { host, membersBy } = this.#options;
+    const { host } = this.#member;
+    const { membersBy } = this.#member.options;
     const { conf, leader } = host.status();
     if (replicasOf(conf).includes(replica) && leader !== null) return false;
     const others = [...host.state.members.entries()].flatMap(([id, { raft }]) => {

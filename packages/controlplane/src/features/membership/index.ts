@@ -9,7 +9,7 @@ import type { MemberHooks } from '../../node/member-hooks.ts';
 import type { Member } from '../../node/member.ts';
 import { ClusterSearch } from './cluster-search.ts';
 import { Fencing } from './fencing.ts';
-import { LeaderHandover } from './handover.ts';
+import { leaderHandover } from './handover.ts';
 import { clockFindings } from './clock-finding.ts';
 import { healedFindings, Healing } from './healing.ts';
 import { membershipLeaderTasks } from './leader-tasks.ts';
@@ -22,8 +22,7 @@ import { acceptReturns, cancelDeparture, requestReturns } from './returning.ts';
 import { membershipRoutes } from './routes.ts';
 
 export const membership: Feature = (node) => {
-  const { settings, gate, status, tls, callAs } = node;
-  const members = new MemberChanges({ settings, gate, views: status, tls, callAs });
+  const members = new MemberChanges(node);
   return {
     routes: (app) => membershipRoutes(app, { ...node.api, members }),
     attach: (member) => attach(node, member),
@@ -33,28 +32,11 @@ export const membership: Feature = (node) => {
 function attach(node: NodeServices, member: Member): MemberHooks {
   const { settings, publisher, status, log } = node;
   const { host, peers } = member;
-  const { contacts, membersBy } = member.options;
   const fencing = new Fencing(host, log);
-  const handover = new LeaderHandover(host, peers, log);
-  const search = searchCluster(node, member);
-  const healing = createHealing(node, member);
-  let isRefused = false;
-  const removal = new Removal({
-    host,
-    dataDir: settings.dataDir,
-    contacts,
-    peers,
-    membersBy,
-    caughtUp: () => member.tasks.caughtUp,
-    isRefused: () => isRefused,
-    isJoining: () => (member.blank && !member.tasks.caughtUp) || healing.isCatchingUp,
-    drained: () => publisher.drained,
-    onChange: (accepts) => {
-      member.reconcileDrain();
-      member.feed.accept(accepts);
-    },
-    log,
-  });
+  const handOver = leaderHandover(member, log);
+  const search = new ClusterSearch(node, member);
+  const healing = new Healing(node, member);
+  const removal = new Removal(node, member, healing);
   member.feed.accept(!host.isRemoved);
   host.raft.on('diverged', (divergence) => {
     log.error({ ...divergence }, 'state differs at the same index');
@@ -91,16 +73,16 @@ function attach(node: NodeServices, member: Member): MemberHooks {
       if (isLeaving) return;
       const hasRejoined = await rejoin(host).catch((error: unknown) => {
         if (!(error instanceof RaftError) || error.code !== 'NOT_MEMBER') throw error;
-        if (!isRefused) log.error({ reason: error.message }, 'cannot rejoin the cluster');
+        if (!removal.isRefused) log.error({ reason: error.message }, 'cannot rejoin the cluster');
         return false;
       });
       if (hasRejoined) log.info({}, 'rejoined the cluster after being removed for a long absence');
-      isRefused = !hasRejoined;
+      removal.isRefused = !hasRejoined;
     },
     onNotWorking: stallReporter(node, member),
     onLeaderRound() {
       // This cannot be a leader task: those propose commands, which a leader with a full disk rejects.
-      if (host.status().disk.full) void handover.run();
+      if (host.status().disk.full) void handOver();
     },
     onChange({ notices: { inspections = [] } }) {
       for (const inspection of inspections) fencing.compare(inspection);
@@ -130,34 +112,4 @@ function attach(node: NodeServices, member: Member): MemberHooks {
       removal.close();
     },
   };
-}
-
-function searchCluster(node: NodeServices, member: Member): ClusterSearch {
-  const { settings, log } = node;
-  const { host } = member;
-  const { contacts, raftAddress } = member.options;
-  return new ClusterSearch({
-    contacts,
-    isLost: () => !member.tasks.caughtUp && host.status().leader === null,
-    ownAddress: raftAddress,
-    join: settings.join,
-    joinToken: settings.joinToken ?? null,
-    tls: node.tls,
-    onFound: (addresses) => member.learnAddresses(addresses),
-    log,
-  });
-}
-
-function createHealing({ settings, links, log }: NodeServices, member: Member): Healing {
-  const { membersBy, recovered, successor } = member.options;
-  return new Healing({
-    host: member.host,
-    dataDir: settings.dataDir,
-    initialConf: recovered.initialConf,
-    successor,
-    membersBy,
-    isOpen: () => member.opened,
-    restart: () => links.onEnd?.('restart'),
-    log,
-  });
 }

@@ -6,45 +6,34 @@ import { FlotillaError, formatHostPort, type HostPort, type JoinResponse, parseH
 import type { RequestOrigin } from '../../api/exchange.ts';
 import { type ClusterHost, nameOf } from '../../host/cluster-host.ts';
 import { noLeaderError } from '../../host/no-leader.ts';
-import type { NodeStatusReader } from '../../node/node-status.ts';
-import type { StartupGate } from '../../node/startup-gate.ts';
-import type { ControlSettings } from '../../ports.ts';
-import type { CallAs, Caller } from '../../rpc/delegated-call.ts';
+import type { NodeServices } from '../../node/feature.ts';
+import type { Caller } from '../../rpc/delegated-call.ts';
 import type { JoinRequest } from '../../rpc/node-call.ts';
-import type { NodeTls } from '../../rpc/node-tls.ts';
 import { successorWithSpace } from './handover.ts';
 import { REMOVAL_TIMEOUT_MS, TRANSFER_TIMEOUT_MS } from './limits.ts';
 import { pollLiveness, assertSafeDrain, type LivenessPoll } from './liveness-probe.ts';
 import { join, remove } from './membership.ts';
 
-export interface MemberChangesOptions {
-  readonly settings: ControlSettings;
-  readonly gate: StartupGate;
-  readonly views: NodeStatusReader;
-  readonly tls: () => NodeTls | null;
-  readonly callAs: CallAs;
-}
-
 export class MemberChanges {
-  readonly #options: MemberChangesOptions;
+  readonly #node: NodeServices;
 
-  constructor(options: MemberChangesOptions) {
-    this.#options = options;
+  constructor(node: NodeServices) {
+    this.#node = node;
   }
 
   join(request: JoinRequest, by: RequestOrigin): Promise<JoinResponse> {
-    return join(this.#options.gate.host(), request, this.#options.settings.clusterName, by);
+    return join(this.#node.gate.host(), request, this.#node.settings.clusterName, by);
   }
 
   /** Removes a member. A node cannot complete its own removal, so it forwards that request to another voter. */
   async remove(id: string, force: boolean, by: RequestOrigin, caller: Caller): Promise<void> {
-    const host = this.#options.gate.host();
+    const host = this.#node.gate.host();
     const other = id === host.nodeId ? await this.#otherVoter(host) : null;
     if (other === null) return remove(host, id, { force, pollLiveness: () => this.#pollLiveness(), by });
     const { api } = other;
     const path = `/v1/members/${id}${force ? '?force=true' : ''}`;
-    const call = { api, id: other.id, method: 'DELETE', path, tls: this.#options.tls(), body: null } as const;
-    await this.#options.callAs({ ...call, timeoutMs: REMOVAL_TIMEOUT_MS }, caller).catch((error: unknown) => {
+    const call = { api, id: other.id, method: 'DELETE', path, tls: this.#node.tls(), body: null } as const;
+    await this.#node.callAs({ ...call, timeoutMs: REMOVAL_TIMEOUT_MS }, caller).catch((error: unknown) => {
       if (error instanceof FlotillaError) throw error;
       throw new FlotillaError('UNKNOWN_OUTCOME', `${other.id} was asked to remove ${id} and did not respond`, {
         hint: `Check with flotilla members --server ${formatHostPort(api)}.`,
@@ -66,16 +55,16 @@ export class MemberChanges {
   /** Throws CONFLICT if draining the node would be unsafe, given the current status of all members. */
   async assertSafeDrain(id: string, caller: Caller): Promise<void> {
     const poll = await this.#pollLiveness();
-    const host = this.#options.gate.host();
+    const host = this.#node.gate.host();
     // Catch up first: this node may not know yet that a member has returned.
     await host.read('linearizable');
     assertSafeDrain(host, id, poll);
-    for (const hooks of this.#options.gate.member?.hooks ?? []) await hooks.checkDrain?.(id, caller);
+    for (const hooks of this.#node.gate.member?.hooks ?? []) await hooks.checkDrain?.(id, caller);
   }
 
   /** Transfers leadership and returns the id of the new leader. A follower forwards the request to the leader. */
   async transferLeadership(to: string | null, caller: Caller): Promise<string> {
-    const host = this.#options.gate.host();
+    const host = this.#node.gate.host();
     const { leader } = host.status();
     if (leader === null) throw noLeaderError(host);
     if (leader === host.raft.replica) {
@@ -84,25 +73,23 @@ export class MemberChanges {
         throw new FlotillaError('CONFLICT', 'no other node can become the leader');
       return nameOf(await host.raft.transferLeadership(target, { timeoutMs: TRANSFER_TIMEOUT_MS }));
     }
-    const api = parseHostPort(this.#options.views.apiOf(leader));
+    const api = parseHostPort(this.#node.status.apiOf(leader));
     if (api === null) throw new FlotillaError('NO_LEADER', 'this node does not know the address of the leader yet');
     const body = to === null ? {} : { to };
     const call = { api, id: nameOf(leader), method: 'POST', path: '/v1/leader/transfer', body } as const;
-    const response = await this.#options
-      .callAs({ ...call, tls: this.#options.tls() }, caller)
-      .catch((cause: unknown) => {
-        if (cause instanceof FlotillaError) throw cause;
-        throw new FlotillaError('UNKNOWN_OUTCOME', `the leader ${call.id} did not respond`, {
-          hint: 'Check the leader with flotilla members, then try again.',
-          cause,
-        });
+    const response = await this.#node.callAs({ ...call, tls: this.#node.tls() }, caller).catch((cause: unknown) => {
+      if (cause instanceof FlotillaError) throw cause;
+      throw new FlotillaError('UNKNOWN_OUTCOME', `the leader ${call.id} did not respond`, {
+        hint: 'Check the leader with flotilla members, then try again.',
+        cause,
       });
+    });
     return (response as { id: string }).id;
   }
 
   /** Chooses the target of a transfer. Avoids nodes with a full disk, which as the leader would reject all writes. */
   async #transferTarget(host: ClusterHost, to: string | null): Promise<string | null> {
-    const peers = this.#options.gate.member?.peers;
+    const peers = this.#node.gate.member?.peers;
     // Poll again, because the cached status may predate a full disk.
     await peers?.pollAll();
     const withSpace = peers === undefined ? null : successorWithSpace(host, peers);
@@ -121,12 +108,12 @@ export class MemberChanges {
   }
 
   async #pollLiveness(): Promise<LivenessPoll> {
-    const { settings, gate, views } = this.#options;
+    const { settings, gate, status } = this.#node;
     const id = settings.nodeId;
     const peers = gate.member?.peers;
     return peers === undefined
       ? { present: new Set([id]), ready: new Set() }
-      : pollLiveness(peers, { id, ...views.ready() });
+      : pollLiveness(peers, { id, ...status.ready() });
   }
 }
 

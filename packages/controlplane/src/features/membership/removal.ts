@@ -6,61 +6,47 @@
  */
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { PeerContact } from '@flotilla/raft';
 import { DATA_FILES, errorText, type HostPort, LEVEL_OF } from '@flotilla/shared';
-import { alignedInterval, type Logger } from '@flotilla/shared/runtime';
-import { type ClusterHost, nameOf, replicasOf } from '../../host/cluster-host.ts';
+import { alignedInterval } from '@flotilla/shared/runtime';
+import { nameOf, replicasOf } from '../../host/cluster-host.ts';
+import type { NodeServices } from '../../node/feature.ts';
+import type { Member } from '../../node/member.ts';
 import { readSuccessor } from '../../recovery/successor.ts';
-import type { Peers } from '../../rpc/peers.ts';
 import { clusterLevel, DRAIN_DEADLINE_DEFAULT_MS, type DrainRow } from '../../state-machine/index.ts';
 import { REMOVED } from '../../views/readiness.ts';
 import { propagationMs } from '../configuration/state/index.ts';
+import type { Healing } from './healing.ts';
 import { REMOVAL_QUERIED_COUNT, SEARCH_EVERY_MS } from './limits.ts';
 import { mayBeAbsent } from './returning.ts';
 
-export interface RemovalOptions {
-  readonly host: ClusterHost;
-  readonly dataDir: string;
-  readonly contacts: () => readonly PeerContact[];
-  readonly peers: Peers;
-  /** Asks the node at `address` for the replicas in its configuration. Empty if it belongs to another cluster. */
-  readonly membersBy: (address: HostPort) => Promise<readonly string[]>;
-  /**
-   * Whether a linearizable read has succeeded since startup, so that the local configuration is not from an old log.
-   */
-  readonly caughtUp: () => boolean;
-  /** Whether this node has read the log in an external store, and was not allowed to rejoin. */
-  readonly isRefused: () => boolean;
-  /** Whether this replica is new, in which case its peers may legitimately not list it. */
-  readonly isJoining: () => boolean;
-  /** Whether all connections have ended or been closed. */
-  readonly drained: () => boolean;
-  /** `accepts` becomes false once the removed node has drained and must stop accepting traffic. */
-  readonly onChange: (accepts: boolean) => void;
-  readonly log: Logger;
-}
-
 export class Removal {
-  readonly #options: RemovalOptions;
+  /** Whether this node has read the log in an external store, and was not allowed to rejoin. */
+  isRefused = false;
+  readonly #node: NodeServices;
+  readonly #member: Member;
+  readonly #healing: Healing;
   readonly #stopTimer: () => void;
   readonly #file: string;
   #isClosed = false;
   #isQuerying = false;
   #sinceMs: number | null = null;
+  /** False once the removed node has drained. */
   #accepts = true;
 
-  constructor(options: RemovalOptions) {
-    this.#options = options;
-    const { host, dataDir, isJoining, log } = options;
-    this.#file = join(dataDir, DATA_FILES.removed);
+  constructor(node: NodeServices, member: Member, healing: Healing) {
+    this.#node = node;
+    this.#member = member;
+    this.#healing = healing;
+    const { host } = member;
+    this.#file = join(node.settings.dataDir, DATA_FILES.removed);
     if (existsSync(this.#file) && readFileSync(this.#file, 'utf8') === host.raft.replica) {
       host.isRemoved = true;
       this.#sinceMs = -Infinity;
       this.#accepts = false;
-      log.error(REMOVED);
+      node.log.error(REMOVED);
     }
     host.raft.on('conf', () => {
-      if (!isJoining()) this.#update(false);
+      if (!this.#isJoining) this.#update(false);
     });
     this.#stopTimer = alignedInterval(SEARCH_EVERY_MS, () => void this.#check());
   }
@@ -73,10 +59,15 @@ export class Removal {
   /** A local drain that the proxy threads apply like a committed one. Null while this node is a member. */
   get drain(): Pick<DrainRow, 'phase' | 'phaseSinceMs' | 'deadlineMs'> | null {
     if (this.#sinceMs === null) return null;
-    const { state } = this.#options.host;
+    const { state } = this.#member.host;
     const isOver = performance.now() - this.#sinceMs >= propagationMs(state);
     const phaseSinceMs = state.meta.logTimeMs;
     return { phase: isOver ? 'draining' : 'withdrawing', phaseSinceMs, deadlineMs: DRAIN_DEADLINE_DEFAULT_MS };
+  }
+
+  /** Whether this replica is new, in which case its peers may legitimately not list it. */
+  get #isJoining(): boolean {
+    return (this.#member.blank && !this.#member.tasks.caughtUp) || this.#healing.isCatchingUp;
   }
 
   async #check(): Promise<void> {
@@ -91,26 +82,31 @@ export class Removal {
 
   #update(isConfirmedByPeers: boolean): void {
     if (this.#isClosed) return;
-    const { host, caughtUp, isRefused, drained, onChange } = this.#options;
+    const { host, feed } = this.#member;
+    // Until this node has caught up, its configuration may be from an old log.
+    const { caughtUp } = this.#member.tasks;
     const { conf, quorum } = host.status();
     const isListed = this.#isAmong(replicasOf(conf));
-    const isMember = caughtUp() && isListed && quorum;
-    const isDropped = !isListed && (isRefused() || (caughtUp() && !mayBeAbsent(host, host.raft.replica)));
+    const isMember = caughtUp && isListed && quorum;
+    const isDropped = !isListed && (this.isRefused || (caughtUp && !mayBeAbsent(host, host.raft.replica)));
     const isRemoved = !isMember && (host.isRemoved || isConfirmedByPeers || isDropped);
     if (isRemoved !== host.isRemoved) this.#record(isRemoved);
     else if (!isRemoved) return;
-    this.#accepts = !isRemoved || (this.#accepts && !(this.drain?.phase === 'draining' && drained()));
-    onChange(this.#accepts);
+    this.#accepts =
+      !isRemoved || (this.#accepts && !(this.drain?.phase === 'draining' && this.#node.publisher.drained));
+    this.#member.reconcileDrain();
+    feed.accept(this.#accepts);
   }
 
   /** A node that heals stays a member while its successor takes the place of this replica. */
   #isAmong(replicas: readonly string[]): boolean {
-    const { host, dataDir } = this.#options;
-    return replicas.includes(host.raft.replica) || replicas.includes(readSuccessor(dataDir)?.successor ?? '');
+    if (replicas.includes(this.#member.host.raft.replica)) return true;
+    return replicas.includes(readSuccessor(this.#node.settings.dataDir)?.successor ?? '');
   }
 
   #record(isRemoved: boolean): void {
-    const { host, log } = this.#options;
+    const { host } = this.#member;
+    const { log } = this.#node;
     host.isRemoved = isRemoved;
     this.#sinceMs = isRemoved ? performance.now() : null;
     if (isRemoved) log.error(REMOVED);
@@ -127,12 +123,12 @@ export class Removal {
    * this node's; one that merely lags behind accepts it.
    */
   async #confirmWithPeers(): Promise<boolean> {
-    const { host, membersBy, isJoining } = this.#options;
+    const { host, options } = this.#member;
     const { leader } = host.status();
-    if (host.isRemoved || leader !== null || isJoining()) return false;
+    if (host.isRemoved || leader !== null || this.#isJoining) return false;
     const requests = (await this.#rejections())
       .slice(0, REMOVAL_QUERIED_COUNT)
-      .map(({ place }) => membersBy(place).catch((): readonly string[] => []));
+      .map(({ place }) => options.membersBy(place).catch((): readonly string[] => []));
     const responses = (await Promise.all(requests)).filter((members) => members.length > 0);
     return responses.length > 0 && responses.every((members) => !this.#isAmong(members));
   }
@@ -143,8 +139,9 @@ export class Removal {
    * everything that this node knows to be committed.
    */
   async #rejections(): Promise<{ readonly place: HostPort }[]> {
-    const { host, contacts, peers } = this.#options;
-    const rejections = contacts().flatMap(({ replica, faults }) =>
+    const { host, peers, options } = this.#member;
+    const contacts = options.contacts();
+    const rejections = contacts.flatMap(({ replica, faults }) =>
       faults.filter(({ why }) => why === 'NOT_MEMBER').map(({ place }) => ({ id: nameOf(replica), place })),
     );
     if (rejections.length === 0 || clusterLevel(host.state) >= LEVEL_OF.reliableRejections) return rejections;

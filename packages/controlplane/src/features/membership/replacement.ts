@@ -62,11 +62,6 @@ export function isUndecided(state: ReadonlyState, conf: ConfState): boolean {
   return !isMajority(conf, (voter) => readFence(state, nameOf(voter))?.replica !== voter);
 }
 
-/** The node to which a diverged leader transfers leadership: the unfenced voter with the longest log. */
-export function healthySuccessor(host: ClusterHost): string | null {
-  return leaderCandidates(host)[0] ?? null;
-}
-
 /** Returns the unfenced voters that could take over leadership immediately, longest log first. */
 export function leaderCandidates(host: ClusterHost): string[] {
   const { state } = host;

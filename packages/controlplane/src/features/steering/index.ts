@@ -2,24 +2,22 @@
  * Steering: directs clients to healthy nodes with virtual addresses, BGP, DNS and the kernel engine.
  * @dependsOn configuration, health, locks, providers
  */
-import type { Feature, NodeServices } from '../../node/feature.ts';
+import type { Feature } from '../../node/feature.ts';
 import { movesTraffic } from '../../node/learner-flush.ts';
 import { affectsReadiness, type Member } from '../../node/member.ts';
 import type { MemberHooks } from '../../node/member-hooks.ts';
 import { whileConfigured } from '../../node/while-configured.ts';
 import type { Changes, ReadonlyState } from '../../state-machine/index.ts';
 import { activeSteering } from '../configuration/state/index.ts';
-import { LocalDns } from './dns/local.ts';
 import { AddressFindings, ownFindings } from './findings.ts';
 import { kernelStats } from './kernel-stats.ts';
 import { rejectLastRouteDrain } from './last-route.ts';
 import { steeringFamilies } from './metrics.ts';
 import { steeringRoutes } from './routes.ts';
 import { addressLease } from './state/address-plan.ts';
-import type { SteeringOptions } from './steering-options.ts';
 import { Steering } from './steering.ts';
 import { withdraw } from './withdrawal.ts';
-import { parseHostPort, type WatchChange } from '@flotilla/shared';
+import type { WatchChange } from '@flotilla/shared';
 
 export { dnsConfig, ownNameServers, sharedDigest } from './dns/config.ts';
 export { isNodeAvailable } from './dns/endpoints.ts';
@@ -41,7 +39,7 @@ export const steering: Feature = (node) => ({
   clusterFindings: () => node.gate.member?.service('addressFindings').list() ?? [],
   attach(member) {
     const { host } = member;
-    const controller = createSteering(node, member);
+    const controller = new Steering(node, member);
     member.provide('steering', controller);
     const addressFindings = new AddressFindings(member, { ...node.api, steering: () => controller }, node.log);
     member.provide('addressFindings', addressFindings);
@@ -77,7 +75,7 @@ export const steering: Feature = (node) => ({
         const counts = controller.status?.counts ?? [];
         return counts.length === 0 ? [] : [kernelStats(host.state, counts)];
       },
-      withdraw: (onWait) => withdraw({ host, steering: controller, tasks: member.tasks }, node.log, onWait),
+      withdraw: (onWait) => withdraw(member, node.log, onWait),
       flush: (withinMs) => controller.flush(withinMs),
       stop: () => controller.close(),
     };
@@ -90,37 +88,6 @@ function notifyHolders({ host }: Member, names: readonly string[]): void {
   const { leases, members } = host.state;
   const replicas = names.flatMap((name) => members.get(leases.get(name)?.holder ?? '')?.replica ?? []);
   if (replicas.length > 0) host.raft.flushLearners([...new Set(replicas)]);
-}
-
-function createSteering(node: NodeServices, member: Member): Steering {
-  const { settings, links, status, api, identity, tls, log } = node;
-  const { host, peers } = member;
-  const overlay = member.service('healthOverlay');
-  const apiPort = settings.apiListen.port || (parseHostPort(member.options.api)?.port ?? 0);
-  const accepts = (): boolean => member.feed.accepts;
-  const callMember: SteeringOptions['callMember'] = (id, call) => api.callMember(id, call);
-  return new Steering({
-    host,
-    publisher: node.publisher,
-    start: settings.witness === true ? undefined : links.steering,
-    listen: { bindAddress: settings.bindAddress, portOffset: settings.portOffset },
-    dns: new LocalDns({ host, settings, overlay, peers, callMember, accepts, ready: () => status.ready() }),
-    ready: () => status.traffic().ready,
-    successors: () => member.work.successors,
-    accepts,
-    isDelayed: (lease) => member.service('takeoverDelays').remainingMs(lease) > 0,
-    isOpen: () => member.opened,
-    peers: () => member.peerApis(),
-    callMember,
-    tls,
-    keepAlive: {
-      privateKey: identity.privateKey,
-      listen: { ...settings.apiListen, port: apiPort },
-      isCaughtUp: () => member.tasks.caughtUp,
-    },
-    onAnswers: (data) => api.watch.noticed({ type: 'dns', data }, host.state.meta.index),
-    log,
-  });
 }
 
 function watchEvents(state: ReadonlyState, { leases = [], bgp = [] }: Changes['notices']): WatchChange[] {

@@ -1,19 +1,19 @@
 /** Releases the lease of an address in the log, after the steering agent has removed the address from its interface. */
-import { logFailure } from '@flotilla/shared/runtime';
+import { logFailure, type Logger } from '@flotilla/shared/runtime';
+import type { ClusterHost } from '../../host/cluster-host.ts';
 import { ownLeases } from './agent-view.ts';
-import type { SteeringOptions } from './steering-options.ts';
-
-type LeaseReleasesOptions = Pick<SteeringOptions, 'host' | 'log'>;
 
 export class LeaseReleases {
-  readonly #options: LeaseReleasesOptions;
+  readonly #host: ClusterHost;
+  readonly #log: Logger;
   readonly #session: string;
   /** Tokens of leases whose release is being proposed. */
   readonly #releasing = new Set<number>();
   #released: ReadonlySet<number> = new Set<number>();
 
-  constructor(options: LeaseReleasesOptions, session: string) {
-    this.#options = options;
+  constructor(host: ClusterHost, session: string, log: Logger) {
+    this.#host = host;
+    this.#log = log;
     this.#session = session;
   }
 
@@ -31,7 +31,7 @@ export class LeaseReleases {
   }
 
   async release(token: number, link: string): Promise<void> {
-    const { host, log } = this.#options;
+    const host = this.#host;
     // The agent repeats its message until the release is committed.
     if (this.#releasing.has(token)) return;
     const own = ownLeases(host.state, { nodeId: host.nodeId, session: this.#session });
@@ -42,7 +42,7 @@ export class LeaseReleases {
     try {
       await host.proposeOwn({ type: 'lease.release', name: lease.name, token, link });
     } catch (error) {
-      logFailure(log, error, 'cannot release an address yet; its lease will expire');
+      logFailure(this.#log, error, 'cannot release an address yet; its lease will expire');
     } finally {
       this.#releasing.delete(token);
     }

@@ -64,6 +64,7 @@ export const DNS_REST_RATIO = 20;
 export const DNS_CONFIRM_EVERY_MS = 1_750;
 export const DNS_CURRENT_FOR_MS = 4_000;
 export const DNS_CONFIRM_RETRY_MS = 500;
+export const LOCATE_TIMEOUT_MS = 5_000;
 
 /**
  * Timeout and retry delay for fetching a peer's flow table. It is fetched one listener at a time, and large tables are

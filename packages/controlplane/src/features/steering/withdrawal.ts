@@ -4,26 +4,19 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Logger } from '@flotilla/shared/runtime';
-import type { ClusterHost } from '../../host/cluster-host.ts';
-import type { NodeTasks } from '../../node/node-tasks.ts';
+import type { Member } from '../../node/member.ts';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import { bgpPropagationMs, dnsPropagationMs, steeringOf } from '../configuration/state/index.ts';
 import { nodesInDns } from './dns/zones.ts';
 import { STEERING_CHECK_MS, WITHDRAW_MAX_MS, WITHDRAW_WAIT_MAX_MS } from './limits.ts';
-import type { Steering } from './steering.ts';
-
-interface Parts {
-  readonly host: ClusterHost;
-  readonly steering: Steering;
-  readonly tasks: NodeTasks;
-}
 
 /**
  * Steers clients away from this node. If routers or resolvers need time to converge, `onWait` is called immediately
  * with the delay.
  */
-export async function withdraw(parts: Parts, log: Logger, onWait: (waitMs: number) => void): Promise<void> {
-  const { host, steering } = parts;
+export async function withdraw(member: Member, log: Logger, onWait: (waitMs: number) => void): Promise<void> {
+  const { host } = member;
+  const steering = member.service('steering');
   const routersMs = steering.hasAnycast ? bgpPropagationMs(host.state) : 0;
   const resolversMs = resolversLeftMs(host.state, host.nodeId);
   const waitMs = Math.min(Math.max(routersMs, resolversMs), WITHDRAW_WAIT_MAX_MS);
@@ -41,7 +34,7 @@ export async function withdraw(parts: Parts, log: Logger, onWait: (waitMs: numbe
     );
   await Promise.all([
     steering.leave(WITHDRAW_MAX_MS + Math.min(routersMs, waitMs)),
-    waitForDnsRemoval(parts, Math.min(resolversMs, waitMs)),
+    waitForDnsRemoval(member, Math.min(resolversMs, waitMs)),
   ]);
   await steering.rejectNewConnections();
 }
@@ -62,7 +55,7 @@ export function resolversLeftMs(state: ReadonlyState, id: string): number {
  * Waits for the node to leave DNS answers and for cached answers to expire. Skips the second wait if the removal is not
  * committed, as without a quorum, or if no other node is available.
  */
-async function waitForDnsRemoval({ host, tasks }: Parts, cachedMs: number): Promise<void> {
+async function waitForDnsRemoval({ host, tasks }: Member, cachedMs: number): Promise<void> {
   if (cachedMs === 0) return;
   tasks.run();
   const isRemoved = await until(() => !nodesInDns(host.state).includes(host.nodeId), WITHDRAW_MAX_MS);

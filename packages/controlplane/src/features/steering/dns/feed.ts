@@ -1,5 +1,7 @@
 /** Sends the DNS view and the ACME challenges to the steering agent whenever they change. */
 import { type AcmeChallenge, type DnsChallenge, type DnsView, isIpv6, type SteeringPort } from '@flotilla/shared';
+import type { NodeServices } from '../../../node/feature.ts';
+import type { Member } from '../../../node/member.ts';
 import { DNS_REST_RATIO } from '../limits.ts';
 import type { ReadonlyState } from '../../../state-machine/index.ts';
 import { steeringOf } from '../../configuration/state/index.ts';
@@ -7,21 +9,14 @@ import { dnsSerial } from '../state/dns.ts';
 import { dnsChallenges } from './challenges.ts';
 import { dnsConfig, ownNameServers, sharedDigest } from './config.ts';
 import type { DnsOverlay } from './endpoints.ts';
-import type { LocalDns } from './local.ts';
-import { type AnswersChange, answersChanges } from './name-status.ts';
+import { LocalDns } from './local.ts';
+import { answersChanges } from './name-status.ts';
 import type { SiteSource } from './sites.ts';
 import { dnsView } from './zones.ts';
 
-export interface DnsListenOptions {
-  readonly node: string;
-  readonly bindAddress: string;
-  readonly portOffset: number;
-}
-
 export class DnsFeed {
-  readonly #listen: DnsListenOptions;
+  readonly #node: NodeServices;
   readonly #local: LocalDns;
-  readonly #onAnswers: (change: AnswersChange) => void;
   #sets: DnsView['sets'] = {};
   /** The inputs of the last view that was sent, or null if it had no zones or none was sent yet. */
   #sent: string | null = null;
@@ -36,10 +31,9 @@ export class DnsFeed {
   /** Versions of the challenges: the current one, the last that was sent, and the last that the agent confirmed. */
   readonly #challengeIds = { current: 0, sent: 0, served: 0 };
 
-  constructor(listen: DnsListenOptions, local: LocalDns, onAnswers: (change: AnswersChange) => void) {
-    this.#listen = listen;
-    this.#local = local;
-    this.#onAnswers = onAnswers;
+  constructor(node: NodeServices, member: Member) {
+    this.#node = node;
+    this.#local = new LocalDns(node, member);
   }
 
   setSites(sites: SiteSource): void {
@@ -124,14 +118,15 @@ export class DnsFeed {
     const inputs = hasZones ? JSON.stringify([dnsSerial(state), isStale, overlay]) : null;
     if (inputs === this.#sent) return;
     const view = hasZones ? dnsView(state, overlay) : null;
-    const { node, bindAddress, portOffset } = this.#listen;
+    const { nodeId: node, bindAddress, portOffset } = this.#node.settings;
     const ipv6NameServers = ownNameServers(state).filter(isIpv6);
     const own = { node, bindAddress, ipv6NameServers, unservedAddresses, isStale };
     port.send({ type: 'dns', dns: view && { ...view, ...own, port: view.port + portOffset } });
     // The agent starts a new server for the first zone.
     if (this.#sent === null) this.#challengeIds.current++;
     this.#sent = inputs;
-    if (view !== null) for (const change of answersChanges(this.#sets, view)) this.#onAnswers(change);
+    for (const data of view === null ? [] : answersChanges(this.#sets, view))
+      this.#node.api.watch.noticed({ type: 'dns', data }, state.meta.index);
     this.#sets = view?.sets ?? {};
     const endMs = performance.now();
     this.#throttledUntilMs = endMs + (endMs - startMs) * DNS_REST_RATIO;

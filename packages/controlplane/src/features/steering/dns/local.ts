@@ -2,13 +2,12 @@
  * The node-local inputs of the DNS view: the node's own checks while there is no quorum, and whether its state is up to
  * date.
  */
-import type { ClusterHost } from '../../../host/cluster-host.ts';
 import { PEER_POLL_TIMEOUT_MS } from '../../../limits.ts';
+import type { NodeServices } from '../../../node/feature.ts';
+import type { Member } from '../../../node/member.ts';
 import { DNS_CONFIRM_EVERY_MS, DNS_CONFIRM_RETRY_MS, DNS_CURRENT_FOR_MS } from '../limits.ts';
 import { servedAddresses } from '../../../node/public-addresses.ts';
-import type { ControlSettings } from '../../../ports.ts';
 import type { MemberCall } from '../../../rpc/peer-client.ts';
-import type { Peers } from '../../../rpc/peers.ts';
 import type { ReadonlyState } from '../../../state-machine/index.ts';
 import { isFullMesh } from '../../../state/full-mesh.ts';
 import { steeringOf } from '../../configuration/state/index.ts';
@@ -24,48 +23,38 @@ const LIST_CALL: MemberCall = {
   keepAlive: true,
 };
 
-type Settings = Pick<ControlSettings, 'bindAddress' | 'publicAddresses'>;
-
-export interface LocalDnsOptions {
-  readonly host: ClusterHost;
-  readonly settings: Settings;
-  readonly overlay: Overlay;
-  readonly peers: Peers;
-  readonly callMember: (id: string, call: MemberCall) => Promise<unknown>;
-  readonly accepts: () => boolean;
-  readonly ready: () => { readonly ready: boolean };
-}
-
 export class LocalDns {
-  readonly #options: LocalDnsOptions;
+  readonly #member: Member;
+  readonly #overlay: Overlay;
   readonly #failing: FailingNodes;
   #isReading = false;
   #readStartedMs = -Infinity;
   /** The local state includes every change that was acknowledged before this time. */
   #confirmedMs = -Infinity;
 
-  constructor(options: LocalDnsOptions) {
-    this.#options = options;
-    const { host, peers, ready, callMember } = options;
-    const fetchList = async (id: string) => ((await callMember(id, LIST_CALL)) as { items: string[] }).items;
-    this.#failing = new FailingNodes({ nodeId: host.nodeId, peers, isReady: () => ready().ready, fetchList });
+  constructor({ api, status }: NodeServices, member: Member) {
+    this.#member = member;
+    this.#overlay = member.service('healthOverlay');
+    const { host, peers } = member;
+    const fetchList = async (id: string) => ((await api.callMember(id, LIST_CALL)) as { items: string[] }).items;
+    this.#failing = new FailingNodes({ nodeId: host.nodeId, peers, isReady: () => status.ready().ready, fetchList });
   }
 
   /** False once a removed node has drained, because its answers would never be updated again. */
   get isServing(): boolean {
-    return this.#options.accepts();
+    return this.#member.feed.accepts;
   }
 
   get unservedAddresses(): readonly string[] {
-    const { settings } = this.#options;
+    const { settings } = this.#member.options;
     const served = servedAddresses(settings);
     return settings.publicAddresses?.filter((address) => !served.includes(address)) ?? [];
   }
 
   get overlay(): DnsOverlay {
-    const { host, overlay } = this.#options;
-    const { down: backends, up: usedBackends = [] } = overlay.current;
-    if (!overlay.isActive || steeringOf(host.state).dns === null) return { nodes: [], backends, usedBackends };
+    const { host } = this.#member;
+    const { down: backends, up: usedBackends = [] } = this.#overlay.current;
+    if (!this.#overlay.isActive || steeringOf(host.state).dns === null) return { nodes: [], backends, usedBackends };
     const ids = this.#nodeIds;
     const nodes = isFullMesh(host.state, ids.length)
       ? this.#failing.pollAll(ids)
@@ -80,7 +69,7 @@ export class LocalDns {
 
   /** The nodes that can appear in answers. */
   get #nodeIds(): string[] {
-    return nodeEndpoints(this.#options.host.state).map(({ id }) => id);
+    return nodeEndpoints(this.#member.host.state).map(({ id }) => id);
   }
 
   get isStale(): boolean {
@@ -93,7 +82,7 @@ export class LocalDns {
    * contact.
    */
   confirm(onCaughtUp: (state: ReadonlyState) => void): void {
-    const { host } = this.#options;
+    const { host } = this.#member;
     const startMs = performance.now();
     const isDue =
       startMs - this.#confirmedMs >= DNS_CONFIRM_EVERY_MS && startMs - this.#readStartedMs >= DNS_CONFIRM_RETRY_MS;
