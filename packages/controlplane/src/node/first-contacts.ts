@@ -1,10 +1,18 @@
 /** Finds the peers of a node that belongs to no cluster yet: its configured peers, or the members that it joins. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { SeedAddress } from '@flotilla/raft';
-import { errorText, FlotillaError, formatHostPort, type HostPort, parseHostPort } from '@flotilla/shared';
+import {
+  errorText,
+  FlotillaError,
+  formatHostPort,
+  type HostPort,
+  type JoinResponse,
+  parseHostPort,
+} from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
 import { FEATURE_LEVEL, JOIN_RETRY_MS } from '../limits.ts';
 import type { ControlSettings, Credentials } from '../ports.ts';
-import { requestJoin } from '../rpc/node-call.ts';
+import { callJoinAddress, type JoinRequest } from '../rpc/node-call.ts';
 import { nodeTlsOf } from '../rpc/node-tls.ts';
 
 export interface FirstContactsOptions {
@@ -28,19 +36,12 @@ export async function firstContacts(settings: ControlSettings, options: FirstCon
     onProgress(`waiting for ${others.join(', ')} to form the cluster`);
     return peers.map(({ id, host, port }) => ({ name: id, host, port }));
   }
-  const request = {
-    id: nodeId,
-    raft: own.raft,
-    api: own.api,
-    replica: own.replica,
-    version,
-    clusterName,
-    featureLevel,
-  };
+  const body: JoinRequest = { id: nodeId, ...own, version, clusterName, featureLevel };
   for (;;) {
     onProgress(`joining the cluster through ${formatHostPort(join)}`);
     try {
-      const response = await requestJoin({ api: join, token: joinToken, tls: nodeTlsOf(credentials()), request });
+      const call = { api: join, method: 'POST', path: '/v1/members', tls: nodeTlsOf(credentials()), body } as const;
+      const response = (await callJoinAddress(call, joinToken)) as JoinResponse;
       return response.members.flatMap(({ id, replica, raft }) => {
         const address = parseHostPort(raft);
         if (address === null || id === nodeId) return [];
@@ -51,7 +52,7 @@ export async function firstContacts(settings: ControlSettings, options: FirstCon
       const reason = joinErrorText(error);
       onProgress(`cannot join yet: ${reason}`);
       log.warn({ reason }, 'cannot join yet');
-      await abortablePause(JOIN_RETRY_MS, signal);
+      await sleep(JOIN_RETRY_MS, undefined, { signal });
     }
   }
 }
@@ -62,19 +63,4 @@ function joinErrorText(error: unknown): string {
   const isToken = error.code === 'UNAUTHENTICATED' || error.code === 'FORBIDDEN';
   const hint = isToken ? 'Set FLOTILLA_JOIN_TOKEN to a token with the role admin, and restart this node.' : error.hint;
   return `${error.message}. ${hint}`;
-}
-
-function abortablePause(ms: number, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve, reject) => {
-    const stop = (): void => {
-      clearTimeout(timer);
-      reject(new Error('stopped'));
-    };
-    const timer = setTimeout(() => {
-      signal.removeEventListener('abort', stop);
-      resolve();
-    }, ms);
-    if (signal.aborted) stop();
-    else signal.addEventListener('abort', stop, { once: true });
-  });
 }

@@ -5,7 +5,7 @@ import type { WatchHub } from '../host/watch-hub.ts';
 import { callingAs } from '../rpc/delegated-call.ts';
 import type { NodeIdentity } from '../rpc/node-identity.ts';
 import { type NodeTls, nodeTlsOf } from '../rpc/node-tls.ts';
-import { PeerClient } from '../rpc/peer-client.ts';
+import { memberCaller } from '../rpc/peer-client.ts';
 import { PeerLinks } from '../rpc/peer-links.ts';
 import type { Sealing } from '../secrets/seal-draft.ts';
 import type { EventList } from '../views/events.ts';
@@ -28,16 +28,10 @@ export function createNodeServices(options: NodeContextOptions): NodeServices {
   const gate = new StartupGate(options);
   const tls = (): NodeTls | null => nodeTlsOf(credentials.current);
   const callAs = callingAs(identity);
-  const peerClient: PeerClient = new PeerClient({
-    host: () => gate.host(),
-    credentials,
-    tls,
-    callAs,
-    portErrors: (query) => serving.portErrors(query),
-  });
+  const callMember = memberCaller({ credentials, tls, callAs }, () => gate.host());
   const member = (id: string) => options.member()?.host.state.members.get(id);
   const status = new NodeStatusReader(options, gate);
-  const serving = new Serving({ settings, publisher, gate, peerClient });
+  const serving = new Serving({ settings, publisher, gate, callMember });
   const scrape = new Scrape(options);
   const api: ApiContext = {
     nodeId: settings.nodeId,
@@ -54,7 +48,7 @@ export function createNodeServices(options: NodeContextOptions): NodeServices {
     loads: () => scrape.loads(gate.member),
     recentLoad: () => features().flatMap((feature) => feature.recentLoad?.() ?? [])[0] ?? null,
     problemsDigest: () => features().flatMap((feature) => feature.problemsDigest?.() ?? [])[0],
-    callMember: (id, call) => peerClient.call(id, call),
+    callMember,
     end: (how) => links.onEnd?.(how),
   };
   return {

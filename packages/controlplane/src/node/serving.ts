@@ -3,11 +3,12 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { isWildcard, LEVEL_OF, type PortError, type ServedResponse } from '@flotilla/shared';
 import { canBindTransparently } from '@flotilla/shared/runtime';
 import type { ServingStatus, Wait } from '../api/context.ts';
+import type { ClusterHost } from '../host/cluster-host.ts';
 import { CONFIRM_TIMEOUT_MS } from '../limits.ts';
 import type { Caller } from '../rpc/delegated-call.ts';
-import type { PeerClient, NodePortError } from '../rpc/peer-client.ts';
-import { checkPorts, type PortQuery } from '../rpc/port-check.ts';
-import { refuseUnserved, servedHere, type ServedQuery } from '../rpc/served.ts';
+import type { CallMember, NodePortError } from '../rpc/peer-client.ts';
+import { checkPeerPorts, checkPorts, type PortQuery } from '../rpc/port-check.ts';
+import { refuseUnserved, servedByPeer, type ServedQuery } from '../rpc/served.ts';
 import type { ControlSettings } from '../ports.ts';
 import type { Publisher } from '../publish/publisher.ts';
 import { supportedLevel } from '../state/held-version.ts';
@@ -19,7 +20,7 @@ export interface ServingOptions {
   readonly settings: ControlSettings;
   readonly publisher: Publisher;
   readonly gate: StartupGate;
-  readonly peerClient: PeerClient;
+  readonly callMember: CallMember;
 }
 
 export class Serving implements ServingStatus {
@@ -35,10 +36,10 @@ export class Serving implements ServingStatus {
   }
 
   async whenServed(query: ServedQuery, wait: Wait, caller: Caller): Promise<void> {
-    const { revision } = query;
-    const peerResponses = wait === 'all' ? this.#options.peerClient.served(query, caller) : [];
-    const [own, others] = await Promise.all([this.served(query), peerResponses]);
-    refuseUnserved(revision, [own, ...others]);
+    const { gate, callMember } = this.#options;
+    const peers = wait === 'all' ? livePeers(gate.host()) : [];
+    const others = peers.map((id) => servedByPeer({ host: gate.host(), callMember }, id, query, caller));
+    refuseUnserved(query.revision, (await Promise.all([this.served(query), ...others])).flat());
   }
 
   async unconfirmed(
@@ -46,7 +47,7 @@ export class Serving implements ServingStatus {
     { revision, index }: { revision: number; index: number },
     caller: Caller,
   ): Promise<string[]> {
-    const { gate, peerClient } = this.#options;
+    const { gate, callMember } = this.#options;
     const { state, nodeId } = gate.host();
     const timeoutMs = CONFIRM_TIMEOUT_MS;
     const confirms = async (id: string): Promise<boolean> => {
@@ -55,9 +56,9 @@ export class Serving implements ServingStatus {
       if (row?.alive !== true) return false;
       const position = `revision=${revision}${supportedLevel(row) >= LEVEL_OF.backendUsage ? `&index=${index}` : ''}`;
       const path = `/v1/served?${position}&timeoutMs=${timeoutMs}`;
-      const response = await peerClient
-        .call(id, { method: 'GET', path, caller, timeoutMs, keepAlive: true })
-        .catch(() => null);
+      const response = await callMember(id, { method: 'GET', path, caller, timeoutMs, keepAlive: true }).catch(
+        () => null,
+      );
       return (response as ServedResponse | null)?.served === true;
     };
     const results = await Promise.all(ids.map(confirms));
@@ -69,7 +70,10 @@ export class Serving implements ServingStatus {
     if (query.index !== undefined && !(await this.#reaches(query.index, query.timeoutMs)))
       return { id: settings.nodeId, served: false, faults: [] };
     gate.member?.feed.flush();
-    return servedHere(publisher, settings.nodeId, query);
+    const endMs = performance.now() + query.timeoutMs;
+    const isActive = await publisher.whenActive(query.revision, query.timeoutMs);
+    const served = isActive && (await publisher.whenReachable(Math.max(0, endMs - performance.now())));
+    return { id: settings.nodeId, served, faults: served ? publisher.refusals(query.listeners) : [] };
   }
 
   /** Resolves to true once all proxy threads route by a state that includes the log entry `index`. */
@@ -94,7 +98,17 @@ export class Serving implements ServingStatus {
     return checkPorts({ ...query, ports }, settings, publisher.threads.length);
   }
 
-  clusterPortErrors(query: PortQuery, caller: Caller): Promise<readonly NodePortError[]> {
-    return this.#options.peerClient.portErrors(query, caller);
+  async clusterPortErrors(query: PortQuery, caller: Caller): Promise<readonly NodePortError[]> {
+    const { gate, callMember } = this.#options;
+    const host = gate.host();
+    const errorsOf = async (node: string): Promise<NodePortError[]> => {
+      const errors = node === host.nodeId ? this.portErrors(query) : checkPeerPorts(callMember, node, query, caller);
+      return (await errors).map((error) => ({ ...error, node }));
+    };
+    return (await Promise.all([host.nodeId, ...livePeers(host)].map(errorsOf))).flat();
   }
+}
+
+function livePeers({ state, nodeId }: ClusterHost): string[] {
+  return [...state.members.entries()].filter(([id, { alive }]) => alive && id !== nodeId).map(([id]) => id);
 }

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { createServer, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';
-import { requestJoin } from './node-call.ts';
+import { callJoinAddress } from './node-call.ts';
 
 /** Returns the Authorization headers that the server has received. */
 async function joinThrough(respond: RequestListener): Promise<string[]> {
@@ -16,7 +16,7 @@ async function joinThrough(respond: RequestListener): Promise<string[]> {
   await once(server, 'listening');
   const api = { host: '127.0.0.1', port: (server.address() as AddressInfo).port };
   await Promise.allSettled([
-    requestJoin({ api, token: 'secret', tls: null, request: { id: 'n2', raft: '', api: '' } }),
+    callJoinAddress({ api, method: 'POST', path: '/v1/members', tls: null, body: { id: 'n2' } }, 'secret'),
   ]);
   return tokens;
 }

@@ -3,14 +3,7 @@
  * to the leader.
  */
 import type { Agent } from 'node:http';
-import {
-  ERROR_CODES,
-  type ErrorCode,
-  FlotillaError,
-  formatHostPort,
-  type HostPort,
-  type JoinResponse,
-} from '@flotilla/shared';
+import { ERROR_CODES, type ErrorCode, FlotillaError, formatHostPort, type HostPort } from '@flotilla/shared';
 import { peerTlsOptions, sendRequest } from '@flotilla/shared/runtime';
 import { NODE_RESPONSE_MAX_BYTES, NODE_CALL_TIMEOUT_MS } from '../limits.ts';
 import { CALL_FIELD } from './node-identity.ts';
@@ -46,19 +39,6 @@ export interface JoinRequest {
   readonly featureLevel?: number | undefined;
   /** The expected cluster name. The request is rejected if it does not match. */
   readonly clusterName?: string | undefined;
-}
-
-export function requestJoin(options: {
-  readonly api: HostPort;
-  readonly token: string | null;
-  readonly tls: NodeCall['tls'];
-  readonly request: JoinRequest;
-}): Promise<JoinResponse> {
-  const { api, token, tls, request } = options;
-  return callJoinAddress(
-    { api, method: 'POST', path: '/v1/members', tls, body: request },
-    token,
-  ) as Promise<JoinResponse>;
 }
 
 /**

@@ -14,6 +14,9 @@ import {
   rangeFilesError,
   reusePort,
 } from '@flotilla/shared/runtime';
+import { PORT_CHECK_TIMEOUT_MS, PORTS_CHECKED_MAX } from '../limits.ts';
+import type { Caller } from './delegated-call.ts';
+import type { CallMember } from './peer-client.ts';
 
 /** Ports that are checked in one turn of the event loop, so that a large range does not delay heartbeats. */
 const PORTS_PER_TURN_COUNT = 32;
@@ -107,8 +110,28 @@ function tryUdp(address: string, port: number): Promise<string> {
   });
 }
 
+/** Checks the ports on a peer. One that times out is skipped, and reports errors when it applies the change. */
+export async function checkPeerPorts(
+  callMember: CallMember,
+  id: string,
+  { ports, rangeSockets }: PortQuery,
+  caller: Caller,
+): Promise<PortError[]> {
+  const errors: PortError[] = [];
+  for (let start = 0; start < ports.length; start += PORTS_CHECKED_MAX) {
+    const parameters = ports.slice(start, start + PORTS_CHECKED_MAX).map(portParameter);
+    // Versions without port ranges reject this parameter.
+    if (start === 0 && rangeSockets > 0) parameters.push(`rangeSockets=${rangeSockets}`);
+    const call = { method: 'GET', path: `/v1/ports?${parameters.join('&')}`, caller } as const;
+    const response = await callMember(id, { ...call, timeoutMs: PORT_CHECK_TIMEOUT_MS }).catch(() => null);
+    if (response === null) break;
+    errors.push(...(response as { readonly items: readonly PortError[] }).items);
+  }
+  return errors;
+}
+
 /** Formats a port as a query parameter of `GET /v1/ports`. */
-export function portParameter({ port, udp, address }: ListenerPort): string {
+function portParameter({ port, udp, address }: ListenerPort): string {
   const transport = udp ? 'udp' : 'tcp';
   if (address === undefined) return `${transport}=${port}`;
   return `${transport}At=${isIPv6(address) ? `%5B${address}%5D` : address}:${port}`;

@@ -3,9 +3,11 @@
  * responds when the revision is active, a changed listener fails to open, or the timeout expires.
  */
 import { FlotillaError, type ServedResponse } from '@flotilla/shared';
-import { SERVED_RETRY_MS } from '../limits.ts';
-import type { Publisher } from '../publish/publisher.ts';
+import type { ClusterHost } from '../host/cluster-host.ts';
+import { SERVED_LISTENERS_MAX, SERVED_RETRY_MS, SERVED_SLACK_MS } from '../limits.ts';
+import type { Caller } from './delegated-call.ts';
 import { joinNodeErrors } from './node-errors.ts';
+import type { CallMember } from './peer-client.ts';
 
 export interface ServedQuery {
   readonly revision: number;
@@ -16,39 +18,26 @@ export interface ServedQuery {
   readonly timeoutMs: number;
 }
 
-export async function servedHere(publisher: Publisher, id: string, query: ServedQuery): Promise<ServedResponse> {
-  const { revision, listeners, timeoutMs } = query;
-  const endMs = performance.now() + timeoutMs;
-  const isActive = await publisher.whenActive(revision, timeoutMs);
-  const served = isActive && (await publisher.whenReachable(Math.max(0, endMs - performance.now())));
-  return { id, served, faults: served ? publisher.refusals(listeners) : [] };
-}
-
-export interface ServedEverywhere {
-  readonly others: readonly string[];
-  readonly query: (id: string, timeoutMs: number) => Promise<ServedResponse>;
-  /** Used to stop waiting for a peer that has died. */
-  readonly isAlive: (id: string) => boolean;
-}
-
-/**
- * Collects the responses of all peers. Failed requests are retried until the deadline, or until the peer is known to be
- * dead.
- */
-export function servedByOthers(nodes: ServedEverywhere, deadlineMs: number): Promise<ServedResponse[]> {
-  const { others, query: ask, isAlive } = nodes;
-  const queryPeer = async (id: string): Promise<ServedResponse[]> => {
-    for (;;) {
-      const leftMs = Math.max(0, Math.round(deadlineMs - performance.now()));
-      const response = await ask(id, leftMs).catch(() => null);
-      if (response !== null) return [response];
-      if (!isAlive(id)) return [];
-      if (performance.now() + SERVED_RETRY_MS >= deadlineMs)
-        return [{ id, served: false, faults: ['does not respond'] }];
-      await new Promise((resolve) => void setTimeout(resolve, SERVED_RETRY_MS));
-    }
-  };
-  return Promise.all(others.map(queryPeer)).then((responses) => responses.flat());
+/** Failed requests are retried until the deadline. A peer that is known to have died has no response. */
+export async function servedByPeer(
+  { host, callMember }: { readonly host: ClusterHost; readonly callMember: CallMember },
+  id: string,
+  { revision, listeners, timeoutMs }: ServedQuery,
+  caller: Caller,
+): Promise<ServedResponse[]> {
+  const deadlineMs = performance.now() + timeoutMs;
+  const isMany = listeners.length > SERVED_LISTENERS_MAX;
+  const named = isMany ? '&allListeners=true' : listeners.map((name) => `&listener=${name}`).join('');
+  for (;;) {
+    const leftMs = Math.max(0, Math.round(deadlineMs - performance.now()));
+    const path = `/v1/served?revision=${revision}&timeoutMs=${leftMs}${named}`;
+    const call = { method: 'GET', path, caller, timeoutMs: leftMs + SERVED_SLACK_MS } as const;
+    const response = await callMember(id, call).catch(() => null);
+    if (response !== null) return [response as ServedResponse];
+    if (host.state.members.get(id)?.alive !== true) return [];
+    if (performance.now() + SERVED_RETRY_MS >= deadlineMs) return [{ id, served: false, faults: ['does not respond'] }];
+    await new Promise((resolve) => void setTimeout(resolve, SERVED_RETRY_MS));
+  }
 }
 
 /** Throws NOT_SERVED if any node does not fully serve the revision. */
