@@ -10,7 +10,7 @@ import { hostname } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { MessagePort } from 'node:worker_threads';
 import { RaftError } from '@flotilla/raft';
-import { errorText, EXIT, formatHostPort, type NodeCondition } from '@flotilla/shared';
+import { type CertificateSpec, errorText, EXIT, formatHostPort, type NodeCondition } from '@flotilla/shared';
 import { type Logger, reportBug } from '@flotilla/shared/runtime';
 import type { FastifyInstance } from 'fastify';
 import { Authenticator } from './api/auth.ts';
@@ -214,11 +214,7 @@ class Control implements ControlHandle {
     this.#log.info({ replica: this.#member.host.raft.replica }, 'member of the cluster');
   }
 
-  *#configuredCertificates(): IterableIterator<{
-    readonly name: string;
-    readonly certPem: string;
-    readonly keyPem: string;
-  }> {
+  *#configuredCertificates(): IterableIterator<CertificateSpec> {
     const certificates = this.#member?.opened === true ? this.#member.host.state.certificates : undefined;
     // The ACME feature reports its own certificates, which may be short-lived by design.
     for (const [, certificate] of certificates?.entries() ?? []) if (certificate.acme === undefined) yield certificate;

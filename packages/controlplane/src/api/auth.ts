@@ -8,7 +8,7 @@
 import { createHash, timingSafeEqual } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
 import { isIP } from 'node:net';
-import { FlotillaError, type TokenScope } from '@flotilla/shared';
+import { FlotillaError, networkText, parseNetwork, type TokenScope, widenNetwork } from '@flotilla/shared';
 import type { NodeIdentity, SignedRequest } from '../rpc/node-identity.ts';
 import { LOGIN_ADDRESSES_MAX, LOGIN_FAILURES_MAX, LOGIN_WINDOW_MS } from '../limits.ts';
 import type { ApiRole, ApiToken } from '../ports.ts';
@@ -219,14 +219,9 @@ function isCrossOrigin(headers: OriginHeaders): boolean {
  * whole prefix.
  */
 function sourceOf(address: string): string {
-  const mapped = /^::ffff:([\d.]+)$/i.exec(address);
-  if (mapped !== null) return mapped[1] ?? address;
-  if (!address.includes(':')) return address;
-  const [left = '', right = ''] = address.toLowerCase().split('::', 2);
-  const head = left === '' ? [] : left.split(':');
-  const tail = right === '' ? [] : right.split(':');
-  const zeros = address.includes('::') ? Array<string>(Math.max(0, 8 - head.length - tail.length)).fill('0') : [];
-  return `${[...head, ...zeros, ...tail].slice(0, 4).join(':')}::/64`;
+  const network = parseNetwork(address.split('%')[0] ?? '');
+  if (network === null) return address;
+  return networkText(widenNetwork(network, Math.min(network.prefixBits, 64)));
 }
 
 /** Throws FORBIDDEN. */

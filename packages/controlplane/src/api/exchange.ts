@@ -3,13 +3,13 @@ import { createHash } from 'node:crypto';
 import { type ErrorDetail, FlotillaError, type WriteResponse } from '@flotilla/shared';
 import { closed, ID_PATTERN, oneOf } from '@flotilla/shared/schema';
 import type { FastifyReply, FastifyRequest } from 'fastify';
-import Type, { type TSchema } from 'typebox';
+import Type, { type Static, type TSchema } from 'typebox';
 import type { Caller } from '../rpc/delegated-call.ts';
-import type { ClusterHost, Consistency, Draft } from '../host/cluster-host.ts';
+import type { ClusterHost, Draft } from '../host/cluster-host.ts';
 import { IDEMPOTENCY_KEY_MAX_BYTES, WAIT_DEFAULT_MS, WAIT_MAX_MS } from '../limits.ts';
 import { changedListeners, listenersBefore, openedPorts, portErrorDetails } from './listener-ports.ts';
 import type { CommandOk } from '../state-machine/index.ts';
-import type { ApiContext, Wait } from './context.ts';
+import type { ApiContext } from './context.ts';
 import { etag, parseIfMatch, revisionMismatch } from './revision.ts';
 import type { Serialized } from './route.ts';
 
@@ -65,15 +65,8 @@ interface List<T> {
   readonly staleMs?: number | null;
 }
 
-export interface ReadParameters {
-  readonly consistency?: Consistency;
-}
-export interface WriteParameters {
-  readonly dryRun?: boolean;
-  readonly wait?: Wait;
-  readonly timeoutMs?: number;
-  readonly force?: boolean;
-}
+export type ReadParameters = Static<typeof ReadQuery>;
+export type WriteParameters = Static<typeof ConfigQuery>;
 
 export const idParameter = Type.String({ pattern: ID_PATTERN });
 

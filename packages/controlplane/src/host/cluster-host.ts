@@ -2,6 +2,7 @@
  * The control thread's interface to the replicated state. It proposes commands with a timeout, turns rejections into
  * errors, and offers linearizable and local reads. All writes go through it.
  */
+import { randomBytes } from 'node:crypto';
 import { setImmediate as immediate } from 'node:timers/promises';
 import type { ConfState, ProposeOptions, RaftStatus, ReplicatedLog } from '@flotilla/raft';
 import { FlotillaError, LEVEL_OF } from '@flotilla/shared';
@@ -10,6 +11,7 @@ import {
   BUSY_AFTER_APPLY_MS,
   COMMAND_MAX_BYTES,
   DIGESTS_KEPT_COUNT,
+  INCARNATION_BYTES,
   LARGE_BODY_BYTES,
   LARGE_CONFIG_COUNT,
   PROPOSAL_TIMEOUT_MS,
@@ -241,6 +243,11 @@ export class ClusterHost {
 /** Rounds a number, or returns null if it is missing or not finite, because JSON cannot represent Infinity. */
 export function finite(value: number | undefined): number | null {
   return value === undefined || !Number.isFinite(value) ? null : Math.round(value);
+}
+
+/** Generates the replica ID for an empty data directory. */
+export function newReplicaId(nodeId: string): string {
+  return `${nodeId}#${randomBytes(INCARNATION_BYTES).toString('hex')}`;
 }
 
 /** Returns the node name of a replica ID: `n1#9f2c` → `n1`. */

@@ -44,12 +44,13 @@ export function announcedAddresses(
   return servedAddresses({ bindAddress, publicAddresses }).slice(0, ANNOUNCED_MAX_COUNT);
 }
 
-function interfaceAddresses(): Set<string> {
+/** The IP addresses of this machine, or none if they cannot be listed. */
+export function interfaceAddresses(): Set<string> {
   try {
     const all = Object.values(networkInterfaces()).flatMap((items) => items ?? []);
     return new Set(all.flatMap(({ address }) => canonicalIp(address) ?? []));
   } catch {
-    // A sandbox may forbid netlink sockets. The status then warns about the addresses that no node has.
+    // A sandbox may forbid netlink sockets, or no file descriptor may be free.
     return new Set();
   }
 }

@@ -14,7 +14,6 @@ import {
   type HealthOverlay,
   joinStats,
   type LoginReply,
-  type PendingPinsView,
   NO_HEALTH_OVERLAY,
   type ProxyStats,
   type ProxyToControl,
@@ -139,10 +138,6 @@ export class Publisher {
     if (memory === this.#pins) return;
     this.#pins = memory;
     this.retain({ type: 'pins', memory });
-  }
-
-  setPendingPins(view: PendingPinsView): void {
-    this.retain({ type: 'pending-pins', view });
   }
 
   /** Sets the shared memory for cluster-wide limits, in place of the supervisor's. */

@@ -30,19 +30,15 @@ export class StatsCollector {
   /** Requests the counters of all threads. Returns whether all of them responded in time. */
   async refresh(timeoutMs: number): Promise<boolean> {
     const id = (this.#collectId += 1);
-    const collection: Collection = { missing: this.#links.size, done: () => undefined };
-    if (collection.missing > 0) {
-      await new Promise<void>((resolve) => {
-        const timer = setTimeout(resolve, timeoutMs);
-        collection.done = () => {
-          clearTimeout(timer);
-          resolve();
-        };
-        this.#collections.set(id, collection);
-        for (const link of this.#links.values()) link.post({ type: 'collect', id });
-      });
-      this.#collections.delete(id);
-    }
+    if (this.#links.size === 0) return true;
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const collection: Collection = { missing: this.#links.size, done: resolve };
+    const timer = setTimeout(resolve, timeoutMs);
+    this.#collections.set(id, collection);
+    for (const link of this.#links.values()) link.post({ type: 'collect', id });
+    await promise;
+    clearTimeout(timer);
+    this.#collections.delete(id);
     return collection.missing <= 0;
   }
 

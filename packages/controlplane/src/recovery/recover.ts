@@ -10,9 +10,9 @@ import { createHash, randomBytes } from 'node:crypto';
 import { existsSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { EntryKind, LevelStorage, type Recovered, RaftError, type SnapshotMeta } from '@flotilla/raft';
-import { CLUSTER_ID_BYTES, INCARNATION_BYTES, RECOVERY_BATCH_COUNT } from '../limits.ts';
+import { CLUSTER_ID_BYTES, RECOVERY_BATCH_COUNT } from '../limits.ts';
 import { ClusterStateMachine, encodeCommand } from '../state-machine/index.ts';
-import { nameOf } from '../host/cluster-host.ts';
+import { nameOf, newReplicaId } from '../host/cluster-host.ts';
 
 export interface Recovery {
   readonly nodeId: string;
@@ -87,12 +87,8 @@ async function writeRecovered(previous: LevelStorage, dataDir: string): Promise<
   const wasFenced = drain?.fence?.replica === identity.replica;
   const isDrained = drain !== undefined && (drain.fence === undefined || drain.fence.drainedFor !== undefined);
   const term = Math.max(hard.term, end?.term ?? 0) + 1;
-  const index = beginNewCluster(machine, { removed, term, author: 'flotilla recover' });
-  const replica = `${nodeId}#${randomBytes(INCARNATION_BYTES).toString('hex')}`;
-  const clusterId = randomBytes(CLUSTER_ID_BYTES).toString('hex');
-  const fresh = join(dataDir, FRESH_STORE);
-  rmSync(fresh, { recursive: true, force: true });
-  await writeStore(fresh, { clusterId, replica, term, index }, machine);
+  const newCluster = { nodeId, removed, term, author: 'flotilla recover' };
+  const { clusterId, replica, index } = await writeNewCluster(join(dataDir, FRESH_STORE), machine, newCluster);
   const uncommittedCount = Math.max(0, (end?.index ?? 0) - hard.commit);
   const { revision } = machine.state.meta;
   const formerClusterId = identity.clusterId;
@@ -121,19 +117,20 @@ async function replay(store: LevelStorage, recovered: Recovered, machine: Cluste
 }
 
 /**
- * Prepares a state for a new cluster, and returns its last applied index. The given members are removed, so that the
- * cluster does not wait for them.
+ * Writes the store of a new cluster, with a snapshot of `machine` and this node as its only voter. The given members are
+ * removed, so that the cluster does not wait for them.
  */
-export function beginNewCluster(
+export async function writeNewCluster(
+  directory: string,
   machine: ClusterStateMachine,
-  { removed, term, author }: { readonly removed: readonly string[]; readonly term: number; readonly author: string },
-): number {
+  { nodeId, removed, term, author }: { nodeId: string; removed: readonly string[]; term: number; author: string },
+): Promise<Pick<Recovery, 'clusterId' | 'replica' | 'index'>> {
   const stampMs = Date.now();
-  const { index } = machine.state.meta;
+  const first = machine.state.meta.index + 1;
   machine.prepareNewCluster(stampMs);
   machine.apply(
     removed.map((id, at) => ({
-      index: index + 1 + at,
+      index: first + at,
       term,
       kind: EntryKind.normal,
       stampMs,
@@ -142,16 +139,9 @@ export function beginNewCluster(
       data: encodeCommand({ v: 1, type: 'member.remove', id, author }),
     })),
   );
-  return index + removed.length;
-}
-
-/** Writes a new store that contains a snapshot of `machine` and has a single voter. */
-export async function writeStore(
-  directory: string,
-  own: { readonly clusterId: string; readonly replica: string; readonly term: number; readonly index: number },
-  machine: ClusterStateMachine,
-): Promise<void> {
-  const { clusterId, replica, term, index } = own;
+  const { index } = machine.state.meta;
+  const replica = newReplicaId(nodeId);
+  const clusterId = randomBytes(CLUSTER_ID_BYTES).toString('hex');
   const conf = { voters: [replica], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
   const captured = machine.capture();
   const chunks: Uint8Array[] = [];
@@ -165,6 +155,7 @@ export async function writeStore(
   }
   const checksum = hash.digest('hex');
   const meta: SnapshotMeta = { index, term, conf, digest: captured.digest, sizeBytes, checksum };
+  rmSync(directory, { recursive: true, force: true });
   const store = new LevelStorage({ directory });
   try {
     await store.open();
@@ -177,4 +168,5 @@ export async function writeStore(
   } finally {
     await store.close();
   }
+  return { clusterId, replica, index };
 }

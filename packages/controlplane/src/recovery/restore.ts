@@ -4,14 +4,13 @@
  * Configuration, history, pins, verdicts and the audit log are restored. Members and drains are not, so other nodes
  * must join.
  */
-import { randomBytes } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { Readable } from 'node:stream';
 import { RaftError } from '@flotilla/raft';
 import { DATA_FILES, errorText } from '@flotilla/shared';
-import { CLUSTER_ID_BYTES, INCARNATION_BYTES } from '../limits.ts';
 import { type Backup, captureState, ClusterStateMachine } from '../state-machine/index.ts';
-import { beginNewCluster, writeStore } from './recover.ts';
+import { writeNewCluster } from './recover.ts';
 import { verifyBackup } from './verify-backup.ts';
 
 const HINT = 'The restore was interrupted; empty this directory and run flotilla restore again';
@@ -42,12 +41,8 @@ export async function bootstrapFromRestored(dataDir: string, nodeId: string): Pr
     });
     const removed = [...machine.state.members.keys()].sort();
     const addresses = Array.from(machine.state.members.entries(), ([, { raft }]) => raft);
-    const last = beginNewCluster(machine, { removed, term: 1, author: 'flotilla restore' });
-    const replica = `${nodeId}#${randomBytes(INCARNATION_BYTES).toString('hex')}`;
-    const clusterId = randomBytes(CLUSTER_ID_BYTES).toString('hex');
     const fresh = join(dataDir, 'raft.restoring');
-    rmSync(fresh, { recursive: true, force: true });
-    await writeStore(fresh, { clusterId, replica, term: 1, index: last }, machine);
+    await writeNewCluster(fresh, machine, { nodeId, removed, term: 1, author: 'flotilla restore' });
     writeFileSync(join(fresh, PREVIOUS_MEMBERS), addresses.join('\n'), { mode: 0o600, flush: true });
     writeFileSync(join(fresh, FROM_BACKUP), '', { flush: true });
     renameSync(fresh, store);
@@ -82,10 +77,7 @@ async function readState(file: string): Promise<ClusterStateMachine> {
     sizeBytes: number;
   };
   const machine = new ClusterStateMachine();
-  async function* body(): AsyncGenerator<Uint8Array> {
-    yield bytes.subarray(end + 1);
-    await Promise.resolve();
-  }
-  await machine.restore({ index, term: 1, conf: EMPTY_CONF, digest, sizeBytes }, body());
+  const body = Readable.from([bytes.subarray(end + 1)]);
+  await machine.restore({ index, term: 1, conf: EMPTY_CONF, digest, sizeBytes }, body);
   return machine;
 }

@@ -6,7 +6,7 @@ import { type Entry, LevelStorage } from '@flotilla/raft';
 import { LEVEL_OF } from '@flotilla/shared';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { sampleDocument, TestLog } from '../state-machine/testing/log.ts';
-import { writeStore } from './recover.ts';
+import { writeNewCluster } from './recover.ts';
 import { readStoredLog } from './stored-log.ts';
 
 const ALL = { from: 0, to: Infinity, last: Infinity };
@@ -81,14 +81,14 @@ it.each([
   const log = new TestLog(level);
   log.run({ type: 'config.replace', document: sampleDocument(5) });
   log.join('n1');
-  const own = { clusterId: 'c1', replica: 'n1#1', term: 1, index: log.state.meta.index };
-  await writeStore(join(dataDir, 'raft'), own, log.machine);
+  const cluster = { nodeId: 'n1', removed: [], term: 1, author: 'test' };
+  const { replica } = await writeNewCluster(join(dataDir, 'raft'), log.machine, cluster);
   const { snapshot } = await readStoredLog(dataDir, ALL);
   expect(snapshot).toMatchObject({
-    index: own.index,
+    index: log.state.meta.index,
     format,
     revision: 1,
-    voters: ['n1#1'],
+    voters: [replica],
     digest: log.machine.digest(),
   });
   expect(snapshot?.rows).toMatchObject({ backends: 5, pools: 1, members: 1 });

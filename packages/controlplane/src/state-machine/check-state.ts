@@ -16,7 +16,8 @@ export function checkState(readonly: ReadonlyState): string[] {
   // The cast is safe: `ReadonlyState` is only a narrower view of `State`.
   const state = readonly as State;
   const violations: string[] = [];
-  if (recomputeDigest(state) !== stateDigest(state)) violations.push('the digest does not match the rows');
+  // The copy computes its digest from the rows, as a restore would.
+  if (stateDigest(copyState(state)) !== stateDigest(state)) violations.push('the digest does not match the rows');
   const { lo, hi } = state.pins.recomputed();
   if (lo !== state.pins.lo || hi !== state.pins.hi) violations.push('the pin digest does not match the pins');
   const validated = validateConfig(readConfig(state));
@@ -27,11 +28,6 @@ export function checkState(readonly: ReadonlyState): string[] {
   checkNodes(state, violations);
   checkDerived(state, violations);
   return [...violations, ...callHooks(state, 'check', state).flat()];
-}
-
-/** Recomputes the digest from the rows, as a restore would. */
-function recomputeDigest(state: State): string {
-  return stateDigest(copyState(state));
 }
 
 function copyState(state: State): State {

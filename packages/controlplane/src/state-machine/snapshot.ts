@@ -148,7 +148,7 @@ export class SnapshotReader {
   }
 
   #pushPins(chunk: Uint8Array): void {
-    const bytes = this.#record.length === 0 ? chunk : joined(this.#record, chunk);
+    const bytes = this.#record.length === 0 ? chunk : Buffer.concat([this.#record, chunk]);
     const whole = bytes.length - (bytes.length % PIN_RECORD_BYTES);
     this.#pins += whole / PIN_RECORD_BYTES;
     if (this.#pins > (this.#header?.pins ?? 0)) throw new Error('snapshot: it has more rows than its header says');
@@ -190,13 +190,6 @@ export class SnapshotReader {
     this.#state[name].set(value[0], value[1] as never);
     this.#left--;
   }
-}
-
-function joined(a: Uint8Array, b: Uint8Array): Uint8Array {
-  const both = new Uint8Array(a.length + b.length);
-  both.set(a);
-  both.set(b, a.length);
-  return both;
 }
 
 /** Parses the header from a snapshot's first chunk, which always contains all of it. */

@@ -1,6 +1,6 @@
 /** A compact record of what one log entry changed. History and audit rows are built from it on demand. */
 import type { RowHash } from './hash.ts';
-import type { AuditRow, HistoryRow, UndoRow } from './rows.ts';
+import type { AuditRow, HistoryRow, Origin, UndoRow } from './rows.ts';
 
 /** Describes a change. It must be immutable, because its properties may be read much later. */
 export interface ChangeDescription {
@@ -21,15 +21,6 @@ export interface ChangeDescription {
 export const CHAR_MAX_BYTES = 6;
 /** An upper bound for the keys and numbers in a history row. */
 const ENVELOPE_MAX_BYTES = 300;
-
-/** Identifies a log entry and its author. */
-export interface Origin {
-  readonly index: number;
-  readonly timeMs: number;
-  readonly author: string;
-  readonly source: string;
-  readonly action: string;
-}
 
 export class Change implements Origin {
   readonly index: number;

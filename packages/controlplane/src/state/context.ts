@@ -2,17 +2,12 @@
 import type { ErrorCode, ErrorDetail } from '@flotilla/shared';
 import type { ChangeSet } from './change-set.ts';
 import type { CommandOk, CommandRefused } from './result.ts';
+import type { Origin } from './rows.ts';
 import type { State } from './state.ts';
 
-export interface Context {
+export interface Context extends Origin {
   readonly state: State;
-  readonly index: number;
-  /** Log time of the entry. */
-  readonly timeMs: number;
   readonly changes: ChangeSet;
-  readonly author: string;
-  readonly source: string;
-  readonly action: string;
 }
 
 export function ok(context: Context, changed: boolean, created?: boolean): CommandOk {

@@ -4,7 +4,8 @@
  */
 import { conditionOf, type MemberCondition } from '@flotilla/shared';
 
-export interface MemberRow {
+/** What a node announces about itself. */
+export interface Announcement {
   readonly id: string;
   /** `name#incarnation`. */
   readonly replica: string;
@@ -18,6 +19,9 @@ export interface MemberRow {
   readonly publicAddresses?: readonly string[];
   /** The node's failure domain, if it has one. Since feature level 7. */
   readonly zone?: string;
+}
+
+export interface MemberRow extends Announcement {
   readonly announcedMs: number;
   readonly ready: boolean;
   readonly reasons: readonly string[];

@@ -35,26 +35,27 @@ export interface UndoRow extends Partial<ListChanges> {
   readonly order?: Readonly<Record<string, readonly string[]>>;
 }
 
-export interface HistoryRow {
-  readonly revision: number;
-  readonly previousRevision: number;
+/** Identifies a log entry and its author. */
+export interface Origin {
+  readonly index: number;
+  /** Log time of the entry. */
   readonly timeMs: number;
   readonly author: string;
   /** Where the change came from, e.g. the client's address. */
   readonly source: string;
   /** Command type, e.g. `config.replace`. */
   readonly action: string;
+}
+
+export interface HistoryRow extends Omit<Origin, 'index'> {
+  readonly revision: number;
+  readonly previousRevision: number;
   /** A human-readable summary, e.g. `backend api/b1: weight 100 → 50`. */
   readonly summary: string;
   readonly undo: UndoRow;
 }
 
-export interface AuditRow {
-  readonly index: number;
-  readonly timeMs: number;
-  readonly author: string;
-  readonly source: string;
-  readonly action: string;
+export interface AuditRow extends Origin {
   readonly target: string;
   readonly summary: string;
   /** The configuration revision after the change. */

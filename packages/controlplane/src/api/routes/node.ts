@@ -2,7 +2,7 @@
 import { FlotillaError } from '@flotilla/shared';
 import { canonicalIp, closed, parseAddress, RANGE_SOCKETS_MAX_COUNT } from '@flotilla/shared/schema';
 import type { FastifyInstance } from 'fastify';
-import Type from 'typebox';
+import Type, { type Static } from 'typebox';
 import type { ApiContext } from '../context.ts';
 import { noLeaderError } from '../../host/no-leader.ts';
 import { PORTS_CHECKED_MAX, SERVED_LISTENERS_MAX, WAIT_MAX_MS } from '../../limits.ts';
@@ -23,13 +23,7 @@ const ServedQuery = closed({
   ),
   allListeners: Type.Optional(Type.Boolean({ description: 'Check all configured listeners.' })),
 });
-interface ServedParameters {
-  readonly index?: number;
-  readonly revision: number;
-  readonly timeoutMs?: number;
-  readonly listener?: string | string[];
-  readonly allListeners?: boolean;
-}
+type ServedParameters = Static<typeof ServedQuery>;
 const port = Type.Integer({ minimum: 1, maximum: 65_535 });
 const ports = Type.Optional(Type.Union([Type.Array(port, { maxItems: PORTS_CHECKED_MAX }), port]));
 const endpoint = Type.String({ maxLength: 64, description: 'IP address and port, such as 10.0.0.100:80.' });
@@ -42,11 +36,7 @@ const rangeSockets = Type.Optional(
   }),
 );
 const PortsQuery = closed({ tcp: ports, udp: ports, tcpAt: endpoints, udpAt: endpoints, rangeSockets });
-type PortsParameters = Partial<
-  Record<'tcp' | 'udp', number | number[]> &
-    Record<'tcpAt' | 'udpAt', string | string[]> &
-    Record<'rangeSockets', number>
->;
+type PortsParameters = Static<typeof PortsQuery>;
 
 const numbered = (list: number | number[], udp: boolean) => [list].flat().map((value) => ({ port: value, udp }));
 
@@ -71,9 +61,7 @@ function publicRoutes(app: FastifyInstance, context: ApiContext): void {
     app,
     'GET /live',
     { schema: { tags, summary: 'Liveness check: 200 while the process is running', querystring: NoQuery } },
-    () => ({
-      live: true,
-    }),
+    () => ({ live: true }),
   );
 
   addRoute(

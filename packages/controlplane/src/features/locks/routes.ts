@@ -4,10 +4,10 @@
 import { randomBytes } from 'node:crypto';
 import { FlotillaError, type Lease } from '@flotilla/shared';
 import { closed, LEASE_DEFAULT_MS } from '@flotilla/shared/schema';
-import type { FastifyInstance, FastifyRequest } from 'fastify';
+import type { FastifyInstance } from 'fastify';
 import Type from 'typebox';
 import type { ApiContext } from '../../api/context.ts';
-import { fresh, idParameter, list, NoQuery, ReadQuery } from '../../api/exchange.ts';
+import { fresh, idParameter, list, NoQuery, originOf, ReadQuery } from '../../api/exchange.ts';
 import { addRoute } from '../../api/route.ts';
 import { INCARNATION_BYTES } from '../../limits.ts';
 import { LEASE_MAX_MS } from '../../state-machine/index.ts';
@@ -64,7 +64,7 @@ export function lockRoutes(app: FastifyInstance, context: ApiContext, delays: Ta
         holder,
         session,
         ttlMs,
-        ...auditFields(request),
+        ...originOf(request),
       });
       await delays.wait(name);
       return { name, holder, ttlMs, token: tokenAt(host.state, index) };
@@ -87,7 +87,7 @@ export function lockRoutes(app: FastifyInstance, context: ApiContext, delays: Ta
       const { name } = request.params as { name: string };
       const items = [{ name, token: (request.body as { token: number }).token }];
       const host = context.host();
-      const { changed } = await host.propose({ type: 'lease.renew', items, ...auditFields(request) });
+      const { changed } = await host.propose({ type: 'lease.renew', items, ...originOf(request) });
       const row = host.state.leases.get(name);
       if (!changed || row === undefined) throw new FlotillaError('CONFLICT', `the lease ${name} was lost`);
       return leaseView(name, row);
@@ -104,7 +104,7 @@ export function lockRoutes(app: FastifyInstance, context: ApiContext, delays: Ta
       const { name } = request.params as { name: string };
       const wanted = (request.query as { token: number }).token;
       const host = context.host();
-      const { changed } = await host.propose({ type: 'lease.release', name, token: wanted, ...auditFields(request) });
+      const { changed } = await host.propose({ type: 'lease.release', name, token: wanted, ...originOf(request) });
       return { name, released: changed };
     },
   );
@@ -112,8 +112,4 @@ export function lockRoutes(app: FastifyInstance, context: ApiContext, delays: Ta
 
 function leaseView(name: string, { holder, token: own, ttlMs, grantedMs, renewedMs }: LeaseRow): Lease {
   return { name, holder, token: own, ttlMs, since: grantedMs, renewed: renewedMs };
-}
-
-function auditFields(request: FastifyRequest): { readonly author: string; readonly source: string } {
-  return { author: request.caller?.actor ?? '', source: request.ip };
 }

@@ -3,11 +3,9 @@
  * drained, announces a successor replica, and restarts as that replica once the Raft group has accepted it. Each step
  * is persisted in the log or on disk before the next one, so the process may crash at any point.
  */
-import { randomBytes } from 'node:crypto';
 import { errorText, parseHostPort } from '@flotilla/shared';
 import { alignedInterval, logFailure } from '@flotilla/shared/runtime';
-import { replicasOf } from '../../host/cluster-host.ts';
-import { INCARNATION_BYTES } from '../../limits.ts';
+import { newReplicaId, replicasOf } from '../../host/cluster-host.ts';
 import type { NodeServices } from '../../node/feature.ts';
 import type { Finding } from '../../node/finding.ts';
 import type { Member } from '../../node/member.ts';
@@ -155,8 +153,7 @@ export class Healing {
     this.#step = this.#obstacle === '' ? 'draining its traffic first' : '';
     if (this.#obstacle !== '' || state.drains.get(id)?.phase !== 'drained' || leader === raft.replica) return;
     const before = readSuccessor(this.#dataDir);
-    const generated = `${id}#${randomBytes(INCARNATION_BYTES).toString('hex')}`;
-    const successor = before?.replica === replica ? before.successor : generated;
+    const successor = before?.replica === replica ? before.successor : newReplicaId(id);
     const rows = [...state.members.entries()].map(([, row]) => row).filter((row) => row.id !== id);
     const members = rows.map((row) => ({ replica: row.replica, raft: row.raft }));
     const conf = this.#member.options.recovered.initialConf;

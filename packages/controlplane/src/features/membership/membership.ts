@@ -5,14 +5,13 @@
  * reliably rejects a second replica with the same node id. On removal, a member also leaves the Raft configuration
  * first, so that its address is known for as long as it is needed.
  */
-import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type ConfState, RaftError } from '@flotilla/raft';
 import { FlotillaError, type JoinResponse } from '@flotilla/shared';
 import { spareObstacle } from '@flotilla/shared/spare';
 import type { RequestOrigin } from '../../api/exchange.ts';
-import { type ClusterHost, nameOf, replicasOf } from '../../host/cluster-host.ts';
-import { INCARNATION_BYTES, PROPOSAL_TIMEOUT_MS } from '../../limits.ts';
+import { type ClusterHost, nameOf, newReplicaId, replicasOf } from '../../host/cluster-host.ts';
+import { PROPOSAL_TIMEOUT_MS } from '../../limits.ts';
 import type { JoinRequest } from '../../rpc/node-call.ts';
 import { unfinishedRotation, unfinishedText } from '../credentials/state/index.ts';
 import { CONF_PENDING_RETRY_MS } from './limits.ts';
@@ -22,11 +21,6 @@ import { announceRejection } from './state/members.ts';
 import { voterFacts } from './voter-facts.ts';
 
 const NO_CONTEXT = new Uint8Array(0);
-
-/** Generates a replica id for a node with an empty data directory. */
-function newReplicaId(id: string): string {
-  return `${id}#${randomBytes(INCARNATION_BYTES).toString('hex')}`;
-}
 
 /** Adds a node as a learner. Idempotent for the same replica. */
 export async function join(
@@ -86,12 +80,9 @@ async function addLearner(host: ClusterHost, replica: string): Promise<void> {
 export async function remove(
   host: ClusterHost,
   id: string,
-  {
-    force,
-    pollLiveness,
-    by,
-  }: { readonly force: boolean; readonly pollLiveness: () => Promise<LivenessPoll>; readonly by: RequestOrigin },
+  options: { readonly force: boolean; readonly pollLiveness: () => Promise<LivenessPoll>; readonly by: RequestOrigin },
 ): Promise<void> {
+  const { force, pollLiveness, by } = options;
   const absent = host.state.absentMembers.get(id)?.replica;
   const isKnown = (): boolean =>
     host.state.members.has(id) || (host.state.absentMembers.get(id)?.status ?? 'banned') !== 'banned';
@@ -108,7 +99,7 @@ export async function remove(
   if (isKnown()) await host.propose({ type: 'member.remove', id, ...by });
   // The node has returned meanwhile. It is still in the Raft configuration, and would announce itself again.
   if (absent !== undefined && !host.state.absentMembers.has(id) && replicasOf(host.status().conf).includes(absent))
-    await remove(host, id, { force, pollLiveness, by });
+    await remove(host, id, options);
 }
 
 /**

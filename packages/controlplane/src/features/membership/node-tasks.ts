@@ -6,7 +6,7 @@ import { REASONS_MAX_COUNT } from '../../limits.ts';
 import type { NodeServices } from '../../node/feature.ts';
 import type { Member } from '../../node/member.ts';
 import { announcedAddresses } from '../../node/public-addresses.ts';
-import { clusterLevel, type MemberRow } from '../../state-machine/index.ts';
+import { type Announcement, clusterLevel } from '../../state-machine/index.ts';
 import type { ReadyView } from '../../views/readiness.ts';
 import { announcedRelease } from '../upgrades/index.ts';
 import { commandsForReport } from './transitions.ts';
@@ -69,16 +69,10 @@ export function stallReporter({ status, log }: NodeServices, { host, work }: Mem
   };
 }
 
-function sameFacts(
-  row: MemberRow,
-  wanted: Pick<
-    MemberRow,
-    'replica' | 'raft' | 'api' | 'version' | 'featureLevel' | 'callKey' | 'publicAddresses' | 'zone'
-  >,
-): boolean {
+function sameFacts(row: Announcement, wanted: Announcement): boolean {
+  const fields = ['replica', 'raft', 'api', 'version', 'featureLevel', 'callKey', 'zone'] as const;
   return (
-    (['replica', 'raft', 'api', 'version', 'featureLevel', 'callKey', 'zone'] as const).every(
-      (field) => row[field] === wanted[field],
-    ) && String(row.publicAddresses) === String(wanted.publicAddresses)
+    fields.every((field) => row[field] === wanted[field]) &&
+    String(row.publicAddresses) === String(wanted.publicAddresses)
   );
 }

@@ -2,7 +2,7 @@
 import { FlotillaError, LEVEL_OF, parseHostPort } from '@flotilla/shared';
 import { closed } from '@flotilla/shared/schema';
 import type { FastifyInstance } from 'fastify';
-import Type from 'typebox';
+import Type, { type Static } from 'typebox';
 import type { ApiContext } from '../../api/context.ts';
 import {
   callerOf,
@@ -116,12 +116,6 @@ function memberRoutes(app: FastifyInstance, context: MembershipContext): void {
   );
 }
 
-interface DrainOptions {
-  readonly deadlineMs?: number;
-  readonly propagationMs?: number;
-  readonly reason?: string;
-}
-
 function drainRoutes(app: FastifyInstance, context: MembershipContext): void {
   addRoute(
     app,
@@ -154,7 +148,7 @@ function drainRoutes(app: FastifyInstance, context: MembershipContext): void {
     async (request, reply) => {
       const host = context.host();
       const { id } = request.params as { id: string };
-      const { deadlineMs, propagationMs, reason } = (request.body ?? {}) as DrainOptions;
+      const { deadlineMs, propagationMs, reason } = (request.body as Static<typeof DrainBody>) ?? {};
       const { force = false, dryRun = false } = request.query as { force?: boolean; dryRun?: boolean };
       if (!force) await context.members.assertSafeDrain(id, callerOf(request));
       if (dryRun && !force) {

@@ -36,7 +36,7 @@ export const sessions: Feature = ({ api, publisher, metrics }) => {
         },
         nowMs: () => performance.now(),
         propose: (items) => host.propose({ type: 'pins.put', items }),
-        publish: (view) => publisher.setPendingPins(view),
+        publish: (view) => publisher.retain({ type: 'pending-pins', view }),
         onSkipped: (count) => metrics.pinsSkipped(count),
       });
       let stopTimer: (() => void) | undefined;

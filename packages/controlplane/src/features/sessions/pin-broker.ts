@@ -35,7 +35,6 @@ export class PinBroker {
   readonly #queue = new Int32Array(2 * PIN_QUEUE_MAX * PIN_PROPOSAL_WORDS);
   /** Number of words in use in `#queue`. */
   #used = 0;
-  #inFlight = 0;
   /** Start times of the commands in flight, oldest first. */
   readonly #startsMs: number[] = [];
   #timer: NodeJS.Timeout | null = null;
@@ -98,7 +97,7 @@ export class PinBroker {
   #flush(): void {
     this.#timer = null;
     if (this.#options.isPaused()) return this.#flushIn(PIN_RETRY_MS);
-    while (this.#used > 0 && this.#inFlight < PIN_COMMANDS_MAX && !this.#closed) {
+    while (this.#used > 0 && this.#startsMs.length < PIN_COMMANDS_MAX && !this.#closed) {
       const length = Math.min(this.#used, PIN_BATCH_MAX * PIN_PROPOSAL_WORDS);
       const items = this.#queue.slice(0, length);
       this.#queue.copyWithin(0, length, this.#used);
@@ -108,14 +107,12 @@ export class PinBroker {
   }
 
   async #commit(items: Int32Array): Promise<void> {
-    this.#inFlight += 1;
     const startedMs = performance.now();
     this.#startsMs.push(startedMs);
     const committed = await this.#options.propose(items).then(
       () => true,
       () => false,
     );
-    this.#inFlight -= 1;
     this.#startsMs.splice(this.#startsMs.indexOf(startedMs), 1);
     if (!committed) this.#requeue(items);
     this.#flushIn(committed ? 0 : PIN_RETRY_MS);

@@ -2,7 +2,7 @@
 import { type ApiResponse, FlotillaError, splitSessionTag } from '@flotilla/shared';
 import { closed } from '@flotilla/shared/schema';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
-import Type from 'typebox';
+import Type, { type Static } from 'typebox';
 import type { ApiContext } from '../../api/context.ts';
 import { commit, fresh, idParameter, list, NoQuery, originOf, ReadQuery } from '../../api/exchange.ts';
 import { addRoute } from '../../api/route.ts';
@@ -33,10 +33,7 @@ const SessionParameters = closed({
 const LIMIT_DEFAULT = 100;
 const tags = ['sessions'];
 
-interface SessionRef {
-  readonly pool: string;
-  readonly key: string;
-}
+type SessionRef = Static<typeof SessionParameters>;
 
 export function sessionRoutes(app: FastifyInstance, context: ApiContext): void {
   addRoute(
@@ -101,15 +98,7 @@ async function page(
   request: FastifyRequest,
   reply: FastifyReply,
 ): Promise<ApiResponse<'GET /v1/sessions'>> {
-  const {
-    limit = LIMIT_DEFAULT,
-    cursor = '',
-    pool,
-  } = request.query as {
-    readonly limit?: number;
-    readonly cursor?: string;
-    readonly pool?: string;
-  };
+  const { limit = LIMIT_DEFAULT, cursor = '', pool } = request.query as Static<typeof SessionsQuery>;
   const host = await fresh(context, request, reply);
   const { state } = host;
   const after = cursor === '' ? '' : openCursor(state, cursor);
@@ -132,11 +121,9 @@ async function runCooperatively(scan: Generator<undefined, SessionPage>): Promis
 /** Clears sessions with one command per partition of the table, so that no single command stalls the log. */
 async function clear(context: ApiContext, request: FastifyRequest): Promise<ApiResponse<'DELETE /v1/sessions'>> {
   const host = context.host();
-  const { pool, backend } = request.query as { readonly pool: string; readonly backend?: string };
   const command = {
     type: 'pins.clear',
-    pool,
-    ...(backend === undefined ? {} : { backend }),
+    ...(request.query as Static<typeof ClearQuery>),
     ...originOf(request),
   } as const;
   for (let partition = 0; partition < PIN_PARTITIONS_COUNT; partition += SESSION_CLEARS_CONCURRENT) {

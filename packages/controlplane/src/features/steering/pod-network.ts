@@ -21,8 +21,8 @@
  * | none | `reached` after `CERTAIN_ROUNDS_COUNT` in a row | `unreached` after as many in a row | none |
  * | `unreached` | none | `unreached` | none |
  */
-import { networkInterfaces } from 'node:os';
 import { parseAddress } from '@flotilla/shared/schema';
+import { interfaceAddresses } from '../../node/public-addresses.ts';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import { probeConnection } from '../health/index.ts';
 import { machineAddress, machineOf } from '../health/state/index.ts';
@@ -169,7 +169,7 @@ function samplePods(state: ReadonlyState, skippedPools?: ReadonlySet<string | nu
     const machineHost = hosts.getOrInsertComputed(machine, () => parseAddress(machineAddress(machine))?.host);
     // Node ports and pods in the host's network respond without the pod network.
     if (address === null || address.host === machineHost) continue;
-    ownIps ??= localIps();
+    ownIps ??= interfaceAddresses();
     pods.push({ key, ...address, machine, isLocal: ownIps.has(machineHost) });
   }
   const remote = pods.filter(({ isLocal }) => !isLocal);
@@ -179,12 +179,3 @@ function samplePods(state: ReadonlyState, skippedPools?: ReadonlySet<string | nu
 
 /** Removes a random item, if there is one. */
 const draw = <T>(items: T[]): T[] => items.splice(Math.floor(Math.random() * items.length), 1);
-
-function localIps(): Set<string> {
-  try {
-    return new Set(Object.values(networkInterfaces()).flatMap((items = []) => items.map(({ address }) => address)));
-  } catch {
-    // The listing fails without a free file descriptor. All pods then count as remote for one round.
-    return new Set();
-  }
-}

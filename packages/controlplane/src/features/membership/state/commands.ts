@@ -1,23 +1,11 @@
 /** The log commands of cluster membership. Their schemas and handlers are listed in `index.ts`. */
 import type { Envelope } from '../../../state/commands.ts';
-import type { DrainPhase, FenceRow } from '../../../state/members.ts';
+import type { Announcement, DrainPhase, FenceRow } from '../../../state/members.ts';
 import type { SectionDigest } from '../../../state/result.ts';
 
 /** Registers a node with its replica id and addresses. Proposed again whenever any of these fields changes. */
-export interface MemberAnnounce extends Envelope {
+export interface MemberAnnounce extends Envelope, Announcement {
   readonly type: 'member.announce';
-  readonly id: string;
-  readonly replica: string;
-  readonly raft: string;
-  readonly api: string;
-  readonly version: string;
-  readonly featureLevel: number;
-  /** The public key that authenticates the node's calls to other nodes. Since feature level 4. */
-  readonly callKey?: string;
-  /** The addresses at which clients reach the node. Since feature level 4. */
-  readonly publicAddresses?: readonly string[];
-  /** The node's failure domain, if it has one. Since feature level 7. */
-  readonly zone?: string;
 }
 
 export interface MemberStatus extends Envelope {
