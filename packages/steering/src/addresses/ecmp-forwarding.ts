@@ -10,6 +10,7 @@ import { canonicalIp, type PortSpan, type SteeringView } from '@flotilla/shared'
 import { forPorts } from '../ports/port-rules.ts';
 import { hostCidr, isV6, parseCidr } from '../system/ip.ts';
 import { type Link, linkFor, type Machine, type Neighbor } from '../system/machine.ts';
+import { baseChain, chain, familyOf } from '../system/nft-syntax.ts';
 import type { NftRules } from '../system/nft-table.ts';
 import { ECMP_BURST_COUNT, ECMP_LAST_S, ECMP_MAX_PER_SECOND, ICMP_MAX_PER_SECOND } from './limits.ts';
 import { nextHopFor } from './next-hop.ts';
@@ -88,49 +89,37 @@ function rulesOf(
   const copy = `${ttl} > 1 dup to ${nextHop} device "${link.name}"`;
   const limit = `limit rate ${ECMP_MAX_PER_SECOND}/second burst ${ECMP_BURST_COUNT} packets`;
   const toAnycast = `${family} daddr ${isLast ? '@expiring' : `{ ${ips.join(', ')} }`}`;
+  const accept = (spans: readonly PortSpan[], condition: string): string[] =>
+    ips.flatMap((ip) => {
+      const own = spans.filter((span) => span.ip === ip);
+      return forPorts(own, `${family} daddr ${ip} ${condition}accept`);
+    });
   return [
     ...(isLast ? [`set expiring { type ${type}; timeout ${ECMP_LAST_S}s; elements = { ${ips.join(', ')} }; }`] : []),
     // Each node decrements the TTL, which ends the trip around the ring.
-    'chain pass {',
-    `${ttl} > ${size + 1} ${ttl} set ${size + 1}`,
-    `${copy} drop`,
-    '}',
-    'chain share {',
-    `${ttl} > ${size} ${ttl} set ${size}`,
-    copy,
-    '}',
-    'chain classify {',
-    ...ips.flatMap((ip) =>
-      forPorts(
-        forwarded.filter((span) => span.ip === ip),
-        `${family} daddr ${ip} accept`,
-      ),
-    ),
-    // Only a listener matches: this machine has no such connection.
-    `tcp flags & syn == 0 socket wildcard 1 ${limit} jump pass`,
-    'socket transparent 0 accept',
-    'socket transparent 1 accept',
-    ...ips.flatMap((ip) =>
-      forPorts(
-        diverted.filter((span) => span.ip === ip),
-        `${family} daddr ${ip} tcp flags & syn != 0 accept`,
-      ),
-    ),
-    // Nothing listens: this node no longer serves the address, or never did.
-    `${limit} jump pass`,
-    '}',
-    'chain anycast {',
-    'type filter hook prerouting priority raw;',
-    `${toAnycast} meta l4proto tcp jump classify`,
-    `${tooBig} ${toAnycast} limit rate ${ICMP_MAX_PER_SECOND}/second burst ${ICMP_MAX_PER_SECOND} packets jump share`,
-    '}',
+    ...chain('pass', [`${ttl} > ${size + 1} ${ttl} set ${size + 1}`, `${copy} drop`]),
+    ...chain('share', [`${ttl} > ${size} ${ttl} set ${size}`, copy]),
+    ...chain('classify', [
+      ...accept(forwarded, ''),
+      // Only a listener matches: this machine has no such connection.
+      `tcp flags & syn == 0 socket wildcard 1 ${limit} jump pass`,
+      'socket transparent 0 accept',
+      'socket transparent 1 accept',
+      ...accept(diverted, 'tcp flags & syn != 0 '),
+      // Nothing listens: this node no longer serves the address, or never did.
+      `${limit} jump pass`,
+    ]),
+    ...baseChain('anycast', 'prerouting', 'raw', [
+      `${toAnycast} meta l4proto tcp jump classify`,
+      `${tooBig} ${toAnycast} limit rate ${ICMP_MAX_PER_SECOND}/second burst ${ICMP_MAX_PER_SECOND} packets jump share`,
+    ]),
   ];
 }
 
 export function ecmpRules(all: EcmpForwarding): NftRules {
   const rules: NftRules = {};
   for (const forwarding of all.families) {
-    const family = isV6(forwarding.nextHop) ? 'ip6' : 'ip';
+    const family = familyOf(forwarding.nextHop);
     rules[family] = rulesOf(family, forwarding, all);
   }
   return rules;

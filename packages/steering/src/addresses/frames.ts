@@ -14,7 +14,7 @@ const BROADCAST = macBytes('ff:ff:ff:ff:ff:ff');
 const ETHERNET_HEADER_BYTES = 14;
 const ETHERNET_MIN_BYTES = 60;
 
-function hex(text: string): Buffer {
+export function hex(text: string): Buffer {
   return Buffer.from(text.replaceAll(' ', ''), 'hex');
 }
 

@@ -7,7 +7,9 @@ import { addressBytes } from '@flotilla/shared';
 import { internetChecksum } from '../system/checksum.ts';
 import { isV6 } from '../system/ip.ts';
 import type { NftFamily } from '../system/nft-marker.ts';
+import { baseChain } from '../system/nft-syntax.ts';
 import type { NftRules } from '../system/nft-table.ts';
+import { hex } from './frames.ts';
 import { GATE_CLOSED_MS, GATE_STEPS_MS } from './limits.ts';
 
 /** The IP protocol number for experiments (RFC 3692), and the first ARP operation for them (RFC 5494). */
@@ -64,10 +66,6 @@ function setsAndSteps({ suffix, type, payload, target }: Kind): string[] {
   ];
 }
 
-function chain(name: string, hook: string, priority: number, rules: readonly string[]): string[] {
-  return [`chain ${name} {`, `type filter hook ${hook} priority ${priority};`, ...rules, '}'];
-}
-
 /**
  * A gated address without a lease sends and accepts nothing, which includes ARP and neighbor advertisements. Packets
  * that the kernel engine forwards pass neither hook.
@@ -76,35 +74,22 @@ export function gateRules(isNeeded: boolean): NftRules {
   if (!isNeeded) return {};
   const kinds = [ipKind('ip'), ipKind('ip6')];
   const renew = (kind: Kind): string => `${frameMatch(kind)} jump renew_${kind.suffix}`;
-  const each = (rule: (kind: Kind) => string): string[] => kinds.map(rule);
+  const usedFrames = kinds.map((kind) => `${frameMatch(kind)} drop`);
+  const received = kinds.map((kind) => dropUnleased(kind, kind.target));
+  const sent = kinds.map((kind) => dropUnleased(kind, kind.source));
   return {
     arp: [
       ...setsAndSteps(ARP),
-      ...chain('frames', 'input', -500, [renew(ARP)]),
-      ...chain('sent', 'output', -500, [dropUnleased(ARP, ARP.source)]),
+      ...baseChain('frames', 'input', -500, [renew(ARP)]),
+      ...baseChain('sent', 'output', -500, [dropUnleased(ARP, ARP.source)]),
     ],
     inet: [
       ...kinds.flatMap(setsAndSteps),
-      ...chain('frames', 'prerouting', -500, each(renew)),
+      ...baseChain('frames', 'prerouting', -500, kinds.map(renew)),
       // A chain of its own, so that the tables of all nodes on this machine see a frame before it is dropped.
-      ...chain(
-        'used_frames',
-        'prerouting',
-        -499,
-        each((kind) => `${frameMatch(kind)} drop`),
-      ),
-      ...chain(
-        'received',
-        'input',
-        -500,
-        each((kind) => dropUnleased(kind, kind.target)),
-      ),
-      ...chain(
-        'sent',
-        'output',
-        -500,
-        each((kind) => dropUnleased(kind, kind.source)),
-      ),
+      ...baseChain('used_frames', 'prerouting', -499, usedFrames),
+      ...baseChain('received', 'input', -500, received),
+      ...baseChain('sent', 'output', -500, sent),
     ],
   };
 }
@@ -117,7 +102,6 @@ export function gatedSets(ip: string): { readonly family: NftFamily; readonly se
 
 /** Builds the frames that apply a step to an address. Only a process with CAP_NET_RAW can send them. */
 export function gateFrames(ip: string, step: number): Buffer[] {
-  const hex = (text: string): Buffer => Buffer.from(text.replaceAll(' ', ''), 'hex');
   const frame = (etherType: string, ...parts: Buffer[]): Buffer =>
     Buffer.concat([Buffer.alloc(12), hex(etherType), ...parts]);
   const [address, payload] = [addressBytes(ip), Buffer.concat([hex(MAGIC), Buffer.of(step, 0)])];

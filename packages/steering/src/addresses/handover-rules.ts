@@ -8,6 +8,7 @@
  */
 import { isV6 } from '../system/ip.ts';
 import type { Neighbor } from '../system/machine.ts';
+import { baseChain, chainName, familyOf, SYN } from '../system/nft-syntax.ts';
 import type { NftRules } from '../system/nft-table.ts';
 import { CLOSING_S, HANDSHAKE_S, HANDSHAKES_MAX_COUNT, ICMP_MAX_PER_SECOND } from './limits.ts';
 
@@ -47,7 +48,6 @@ export interface Handovers {
   readonly isTakingOverEarly: boolean;
 }
 
-const SYN = 'tcp flags & (syn | ack) == syn';
 /**
  * The kernel's response to a packet of an unknown connection. A reset from a socket also has ACK. That one must get
  * through, because it is sent only once, and a client that only receives would wait forever.
@@ -55,11 +55,6 @@ const SYN = 'tcp flags & (syn | ack) == syn';
 const NO_SOCKET_RESET = 'tcp flags & (rst | ack) == rst';
 /** The priority of a chain that runs after the port filter, and before DNAT. */
 const BEFORE_DNAT = -130;
-const familyOf = (ip: string): string => (isV6(ip) ? 'ip6' : 'ip');
-
-function baseChain(name: string, hook: string, rules: readonly string[], priority = 0): string[] {
-  return rules.length === 0 ? [] : [`chain ${name} {`, `type filter hook ${hook} priority ${priority};`, ...rules, '}'];
-}
 
 function forwardingChains(family: string, address: Adopted): string[] {
   const { ip } = address;
@@ -67,7 +62,7 @@ function forwardingChains(family: string, address: Adopted): string[] {
   const flow = `${family} saddr . tcp sport . ${family} daddr . tcp dport`;
   const icmpErrors = isV6(ip) ? 'icmpv6 type packet-too-big' : 'icmp type destination-unreachable';
   return [
-    `chain ${chainOf(ip)} {`,
+    `chain ${chainName('for', ip)} {`,
     `${icmpErrors} limit rate ${ICMP_MAX_PER_SECOND}/second burst ${ICMP_MAX_PER_SECOND} packets ${copy}`,
     'meta l4proto != tcp return',
     `${SYN} update @handshakes { ${flow} } return`,
@@ -99,10 +94,6 @@ function copyToPrevious({ ip, linkName, previous, isRelay }: Adopted): string {
   return `${isRelay ? `${hasHopsLeft} ` : ''}dup to ${previous.ip} device "${linkName}"`;
 }
 
-function chainOf(ip: string): string {
-  return `for_${ip.replace(/\W/g, '_')}`;
-}
-
 function forwarding(family: 'ip' | 'ip6', all: readonly Adopted[]): string[] {
   const adopted = all.filter(({ ip }) => familyOf(ip) === family);
   if (adopted.length === 0) return [];
@@ -113,26 +104,22 @@ function forwarding(family: 'ip' | 'ip6', all: readonly Adopted[]): string[] {
   // A client can use one source port for several connections, as long as their destinations differ.
   const flowType = `${type} . inet_service . ${type} . inet_service`;
   const client = `{ ${family} daddr . tcp dport . ${family} saddr . tcp sport }`;
-  const targets = adopted.map(({ ip }) => `${ip} : goto ${chainOf(ip)}`).join(', ');
+  const targets = adopted.map(({ ip }) => `${ip} : goto ${chainName('for', ip)}`).join(', ');
+  const untracked = adopted.flatMap((address) =>
+    [copyToPrevious(address), 'drop'].flatMap((action) => untrackedRules(address, action)),
+  );
   return [
     `set handshakes { type ${flowType}; ${options(HANDSHAKE_S)} }`,
     `set closing { type ${flowType}; ${options(CLOSING_S)} }`,
     `set flooded { type ${type}; ${options(HANDSHAKE_S)} }`,
     ...adopted.flatMap((address) => forwardingChains(family, address)),
-    ...baseChain('sent', 'output', [
+    ...baseChain('sent', 'output', 0, [
       `${sent} syn update @handshakes ${client}`,
       `${sent} fin update @closing ${client}`,
     ]),
-    ...baseChain(
-      'untracked',
-      'prerouting',
-      adopted.flatMap((address) =>
-        [copyToPrevious(address), 'drop'].flatMap((action) => untrackedRules(address, action)),
-      ),
-      BEFORE_DNAT,
-    ),
+    ...baseChain('untracked', 'prerouting', BEFORE_DNAT, untracked),
     // Runs after DNAT, which may redirect the packet, and before firewalls, which drop packets of unknown connections.
-    ...baseChain('handover', 'input', [`iif != lo ${family} daddr vmap { ${targets} }`], -300),
+    ...baseChain('handover', 'input', -300, [`iif != lo ${family} daddr vmap { ${targets} }`]),
   ];
 }
 
@@ -144,23 +131,14 @@ export function handoverRules({ released, adopted, isClosing, isTakingOverEarly 
   const reset = isTakingOverEarly ? 'tcp flags & rst != 0' : NO_SOCKET_RESET;
   const resets = quiet.map(({ ip }) => `${familyOf(ip)} saddr ${ip} ${reset} drop`);
   const untracked = quiet.flatMap((address) => untrackedRules(address, 'drop'));
+  const replies = v4.map(({ ip }) => `arp daddr ip ${ip} drop`);
+  const requests = v4.map(({ ip, arpSource }) => `arp saddr ip ${ip} arp saddr ip set ${arpSource}`);
   return {
-    arp: [
-      ...baseChain(
-        'replies',
-        'input',
-        v4.map(({ ip }) => `arp daddr ip ${ip} drop`),
-      ),
-      ...baseChain(
-        'requests',
-        'output',
-        v4.map(({ ip, arpSource }) => `arp saddr ip ${ip} arp saddr ip set ${arpSource}`),
-      ),
-    ],
+    arp: [...baseChain('replies', 'input', 0, replies), ...baseChain('requests', 'output', 0, requests)],
     inet: [
-      ...baseChain('closing', 'input', isClosing ? closing : []),
-      ...baseChain('standing_in', 'output', resets),
-      ...baseChain('untracked', 'prerouting', untracked, BEFORE_DNAT),
+      ...baseChain('closing', 'input', 0, isClosing ? closing : []),
+      ...baseChain('standing_in', 'output', 0, resets),
+      ...baseChain('untracked', 'prerouting', BEFORE_DNAT, untracked),
     ],
     ip: forwarding('ip', adopted),
     ip6: forwarding('ip6', adopted),

@@ -2,6 +2,7 @@
  * Rules for the return path if a node is the gateway of the backends. They rewrite the backend's source address and
  * port to the virtual ones. The rewrite is stateless, so it works on whichever node is the gateway.
  */
+import { tableDeletion } from '../system/nft-marker.ts';
 import type { ServedService } from './service-rules.ts';
 
 /** Renders the return path rules as one transaction that replaces the previous ones. */
@@ -9,19 +10,15 @@ export function returnRules(table: string, served: readonly ServedService[]): st
   const routed = served.filter(({ service }) => service.isRouted);
   const lines = (['ip', 'ip6'] as const).flatMap((family) => {
     const own = routed.filter(({ service }) => service.isV6 === (family === 'ip6'));
-    const empty = [`table ${family} ${table}`, `delete table ${family} ${table}`];
+    const empty = tableDeletion(`${family} ${table}`);
     if (own.length === 0) return empty;
-    const matches = own.map(({ service, paths }) => {
+    const rules = own.flatMap(({ service, paths }) => {
+      if (paths.length === 0) return [];
       const { protocol, port, addresses } = service;
       const endpoints = paths.map((path) => `${path.ip} . ${path.port}`);
       const from = `${family} saddr . ${protocol} sport { ${endpoints.join(', ')} }`;
-      return {
-        from,
-        isEmpty: endpoints.length === 0,
-        to: `${family} saddr set ${addresses[0]} ${protocol} sport set ${port}`,
-      };
+      return { from, to: `${family} saddr set ${addresses[0]} ${protocol} sport set ${port}` };
     });
-    const rules = matches.filter(({ isEmpty }) => !isEmpty);
     return [
       ...empty,
       `table ${family} ${table} {`,

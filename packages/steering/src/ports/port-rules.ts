@@ -10,12 +10,12 @@
  */
 import { canonicalIp, type DivertedPorts, isWildcard, type PortSpan, type PortsView } from '@flotilla/shared';
 import { isV6 } from '../system/ip.ts';
+import { baseChain, chain, chainName, SYN } from '../system/nft-syntax.ts';
 import type { NftRules } from '../system/nft-table.ts';
 
 type Family = 'ip' | 'ip6';
 
 const LOOPBACK = { ip: '127.0.0.1', ip6: '::1' } as const;
-const SYN = 'tcp flags & (syn | ack) == syn';
 const RESET = 'reject with tcp reset';
 /** Ends connections that another program accepted while a firewall reload had removed the rules. */
 const RESET_INTRUDERS = `tcp flags & syn == 0 socket transparent 0 socket wildcard 0 ${RESET}`;
@@ -29,13 +29,6 @@ const PRIORITY = {
   /** Before the raw table and connection tracking. */
   first: -350,
 } as const;
-
-const chain = (name: string, rules: readonly string[]): string[] => [`chain ${name} {`, ...rules, '}'];
-const nameOf = (prefix: string, ip: string): string => `${prefix}_${ip.replace(/\W/g, '_')}`;
-
-function baseChain(name: string, hook: string, priority: number, rules: readonly string[]): string[] {
-  return rules.length === 0 ? [] : chain(name, [`type filter hook ${hook} priority ${priority};`, ...rules]);
-}
 
 /** Returns one rule for each transport in `spans`, which applies `action` to packets for their ports. */
 export function forPorts(spans: readonly PortSpan[], action: string): string[] {
@@ -98,9 +91,9 @@ function byAddress(
   rulesOf: (ip: string) => readonly string[],
 ): { readonly chains: string[]; readonly dispatch: string[] } {
   const all = [...new Set(ips)];
-  const targets = all.map((ip) => `${ip} : goto ${nameOf(prefix, ip)}`);
+  const targets = all.map((ip) => `${ip} : goto ${chainName(prefix, ip)}`);
   return {
-    chains: all.flatMap((ip) => chain(nameOf(prefix, ip), rulesOf(ip))),
+    chains: all.flatMap((ip) => chain(chainName(prefix, ip), rulesOf(ip))),
     dispatch: all.length === 0 ? [] : [`${family} daddr vmap { ${targets.join(', ')} }`],
   };
 }
