@@ -1,4 +1,6 @@
 /** An expected failure, with a message for the user and an exit code for scripts. */
+import { errorText } from '@flotilla/shared';
+
 export class CliError extends Error {
   readonly exitCode: number;
 
@@ -6,5 +8,14 @@ export class CliError extends Error {
     super(message);
     this.name = 'CliError';
     this.exitCode = exitCode;
+  }
+}
+
+/** Runs synchronous work, and reports its error as `failure: reason`, unless that is a {@link CliError} already. */
+export function attempting<T>(exitCode: number, failure: string, work: () => T): T {
+  try {
+    return work();
+  } catch (error) {
+    throw error instanceof CliError ? error : new CliError(exitCode, `${failure}: ${errorText(error)}`);
   }
 }

@@ -25,7 +25,7 @@ import { dirname, join } from 'node:path';
 import { errorText, EXIT } from '@flotilla/shared';
 import { readTextFile } from '@flotilla/shared/runtime';
 import type { PemPair } from './authority.ts';
-import { CliError } from './cli-error.ts';
+import { attempting, CliError } from './cli-error.ts';
 
 const PUBLIC_MODE = 0o644;
 export const SECRET_MODE = 0o600;
@@ -66,7 +66,7 @@ export function writePair(files: PairFiles, pair: PemPair): void {
  * only its group could read, so that root does not lock a service out.
  */
 export function writeAtomically(path: string, text: string, mode: number): void {
-  try {
+  attempting(EXIT.disk, `cannot write ${path}`, () => {
     mkdirSync(dirname(path), { recursive: true, mode: DIRECTORY_MODE });
     const before = statSync(path, { throwIfNoEntry: false });
     const temporary = `${path}.new`;
@@ -84,9 +84,7 @@ export function writeAtomically(path: string, text: string, mode: number): void 
       closeSync(file);
     }
     renameSync(temporary, path);
-  } catch (error) {
-    throw new CliError(EXIT.disk, `cannot write ${path}: ${errorText(error)}`);
-  }
+  });
 }
 
 /**

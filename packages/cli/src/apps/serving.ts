@@ -8,7 +8,7 @@ import {
   oneLine,
 } from '@flotilla/shared';
 import { type App, covers, DEFAULT_PORTS, isForHost } from '@flotilla/shared/apps';
-import { type ApiClient, ApiError, LOCAL_READ } from '../client/index.ts';
+import { type ApiClient, LOCAL_READ, nullOn } from '../client/index.ts';
 import { type ApiContext, showAddresses } from '../command-base/index.ts';
 import { backendLine, readBackends, waitForCertificate } from '../expose/reports.ts';
 import { FLOTILLA } from '../invocation.ts';
@@ -102,11 +102,13 @@ export async function reportHosts(
   const { node } = await client.get('GET /v1/status');
   let serving = true;
   for (const app of apps) {
-    const visits = await visitsOf(client, app.name);
+    const call = { params: { name: app.name }, query: LOCAL_READ };
+    // A node of version 0.7.0 makes no visits.
+    const visits = await client.get('GET /v1/apps/:name/visits', call).catch(nullOn('NOT_FOUND'));
     const ofPools = app.pools.flatMap((pool) => doubts.get(pool) ?? []);
     const rejection = ofPools.find(({ isFault }) => isFault);
     for (const { host, url } of app.hosts) {
-      const seen = visits.find((visit) => visit.host === host);
+      const seen = visits?.items.find((visit) => visit.host === host);
       const down = app.pools.filter((pool) => !working.has(pool));
       const obstacle = [
         url === null && 'has no routes, because an edit has removed them',
@@ -129,16 +131,6 @@ export async function reportHosts(
     }
   }
   return { serving, problems, faults };
-}
-
-async function visitsOf(client: ApiClient, name: string) {
-  try {
-    return (await client.get('GET /v1/apps/:name/visits', { params: { name }, query: LOCAL_READ })).items;
-  } catch (error) {
-    // A node of version 0.7.0 makes no visits.
-    if (error instanceof ApiError && error.code === 'NOT_FOUND') return [];
-    throw error;
-  }
 }
 
 /** The URL has the port of the container's host if there is one, and otherwise that of the listener. */

@@ -1,5 +1,6 @@
 /** The errors that the API client throws. */
-import type { ErrorResponse } from '@flotilla/shared';
+import { type ErrorResponse, EXIT } from '@flotilla/shared';
+import { CliError } from '../cli-error.ts';
 import { parseError } from './response-body.ts';
 
 /** An error response from the API. */
@@ -37,3 +38,27 @@ export class UnknownOutcomeError extends Error {
     this.name = 'UnknownOutcomeError';
   }
 }
+
+/** The code of an error of the API, or an HTTP status, which also matches the responses of a gateway. */
+type ErrorCode = string | number;
+
+export const hasErrorCode = (error: unknown, ...codes: readonly ErrorCode[]): boolean =>
+  error instanceof ApiError && (codes.includes(error.code) || codes.includes(error.status));
+
+/** Returns a handler for `catch` that turns these errors into null, and throws all others. */
+export function nullOn(...codes: readonly ErrorCode[]): (error: unknown) => null {
+  return (error) => {
+    if (hasErrorCode(error, ...codes)) return null;
+    throw error;
+  };
+}
+
+/** Returns a handler for `catch` that replaces this error with a message, and throws all others as they are. */
+export function explainOn(code: ErrorCode, message: string): (error: unknown) => never {
+  return (error) => {
+    throw hasErrorCode(error, code) ? new CliError(EXIT.failure, message) : error;
+  };
+}
+
+/** An older node lacks the route, and a cluster whose feature level is too low refuses the request. */
+export const nullIfUnsupported = nullOn('NOT_FOUND', 'CONFLICT');

@@ -8,7 +8,7 @@ import { clusterFacts, spareObstacle } from '@flotilla/shared/spare';
 import { MAY_STOP_POLL_MS } from '../limits.ts';
 import { Deadline, poll } from '../wait.ts';
 import type { ApiClient } from './api-client.ts';
-import { ApiError } from './errors.ts';
+import { ApiError, nullOn } from './errors.ts';
 import { LOCAL_READ, type MayLack } from './endpoint.ts';
 
 export interface StopDecision {
@@ -32,9 +32,6 @@ const canServe = (member: Member): boolean =>
   isServing(member) || (conditionOf(member) === 'unready' && member.drain !== null && isOnlyDrained(member));
 const isInService = (member: Member): boolean =>
   member.drain === null && (isServing(member) || (conditionOf(member) === 'unready' && isWitness(member)));
-
-const lacksQuorum = (error: unknown): boolean =>
-  error instanceof ApiError && ['NO_QUORUM', 'NO_LEADER'].includes(error.code);
 
 /** A refusal is checked again for `withinMs`, because the previous node may still be returning. */
 export function mayStop(client: ApiClient, id: string, withinMs: number, reserves = false): Promise<StopDecision> {
@@ -69,10 +66,7 @@ async function decideAlone(client: ApiClient, id: string): Promise<StopDecision>
 
 async function decide(client: ApiClient, id: string): Promise<StopDecision> {
   // The client retries this read, so an election is not mistaken for the loss of the quorum.
-  const confirmed = await client.get('GET /v1/members').catch((error: unknown) => {
-    if (lacksQuorum(error)) return null;
-    throw error;
-  });
+  const confirmed = await client.get('GET /v1/members').catch(nullOn('NO_QUORUM', 'NO_LEADER'));
   const { items: members } = confirmed ?? (await client.once('GET /v1/members', { query: LOCAL_READ }));
   const own = members.find((member) => member.id === id);
   const others = members.filter((member) => member !== own);
@@ -100,11 +94,8 @@ async function decide(client: ApiClient, id: string): Promise<StopDecision> {
 
 /** Refuses if no other node could serve one of the node's virtual addresses as well as it does. */
 async function decideForAddresses(client: ApiClient, id: string, others: readonly Member[]): Promise<StopDecision> {
-  const steering = await client.get('GET /v1/steering').catch((error: unknown) => {
-    // Version 0.1.0 lacks the route.
-    if (error instanceof ApiError && error.status === 404) return null;
-    throw error;
-  });
+  // Version 0.1.0 lacks the route.
+  const steering = await client.get('GET /v1/steering').catch(nullOn(404));
   const { addresses = [], nodes = [] } = steering ?? {};
   const own = nodes.find((node) => node.id === id);
   const standbys = nodes.filter((node) => others.some((member) => member.id === node.id && isInService(member)));

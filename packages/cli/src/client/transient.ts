@@ -9,3 +9,8 @@ export function isTransient(error: unknown): boolean {
   if (error instanceof ApiError) return [502, 503, 504].includes(error.status);
   return error instanceof UnreachableError || error instanceof UnknownOutcomeError;
 }
+
+export function nullIfTransient(error: unknown): null {
+  if (isTransient(error)) return null;
+  throw error;
+}

@@ -4,7 +4,7 @@ import { statSync } from 'node:fs';
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { errorText, EXIT } from '@flotilla/shared';
 import { readTextFile } from '@flotilla/shared/runtime';
-import { CliError } from '../cli-error.ts';
+import { attempting, CliError } from '../cli-error.ts';
 import { ApiClient, DEFAULT_SERVERS, exposesToken, parseServers } from '../client/index.ts';
 import { RETRY_FOR_DEFAULT_MS } from '../limits.ts';
 import { OUTPUT_FORMATS, type OutputFormat, remark } from '../output/index.ts';
@@ -113,15 +113,13 @@ function rereading<T>(file: string, read: (file: string) => T): () => T {
 }
 
 function readCa(file: string): string {
-  try {
+  return attempting(EXIT.usage, `cannot read a CA certificate from ${file}`, () => {
     // No encoding check: comments between the certificates may use any encoding.
     const { text } = readTextFile(file);
     // Fail early. TLS would silently accept a file without certificates and then trust no server.
     void new X509Certificate(text);
     return text;
-  } catch (error) {
-    throw new CliError(EXIT.usage, `cannot read a CA certificate from ${file}: ${errorText(error)}`);
-  }
+  });
 }
 
 export function wholeNumber(text: string): number {

@@ -1,5 +1,5 @@
 /** Reads that fall back to one node's local state if there is no quorum, and report how stale that state is. */
-import { ApiError, type ApiResult, type CallOptions, joinQueries, LOCAL_READ, type Query } from '../client/index.ts';
+import { type ApiResult, type CallOptions, joinQueries, LOCAL_READ, nullOn, type Query } from '../client/index.ts';
 import { QUORUM_WAIT_MS } from '../limits.ts';
 import { duration, remark } from '../output/index.ts';
 
@@ -9,11 +9,8 @@ type Read<T> = (options: CallOptions) => Promise<ApiResult<T>>;
 /** If `isLocal` is set, skips the attempt to read through the leader. */
 export async function readWithLocalFallback<T>(read: Read<T>, query: Query, isLocal: boolean): Promise<T> {
   if (!isLocal) {
-    try {
-      return (await read({ query, retryForMs: QUORUM_WAIT_MS })).body;
-    } catch (error) {
-      if (!(error instanceof ApiError) || !['NO_QUORUM', 'NO_LEADER'].includes(error.code)) throw error;
-    }
+    const confirmed = await read({ query, retryForMs: QUORUM_WAIT_MS }).catch(nullOn('NO_QUORUM', 'NO_LEADER'));
+    if (confirmed !== null) return confirmed.body;
   }
   const response = await read({ query: joinQueries(query, LOCAL_READ) });
   remark(`${isLocal ? '' : 'This node has no contact with a quorum. '}${stalenessNotice(response)}`);

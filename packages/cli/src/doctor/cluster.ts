@@ -12,7 +12,7 @@ import {
   STALLED_REASON,
 } from '@flotilla/shared';
 import { countVotes, type MemberFacts } from '@flotilla/shared/spare';
-import { type ApiClient, ApiError, LOCAL_READ, type MayLack } from '../client/index.ts';
+import { type ApiClient, LOCAL_READ, type MayLack, nullOn } from '../client/index.ts';
 import type { ApiContext } from '../command-base/index.ts';
 import { FLOTILLA } from '../invocation.ts';
 import { findProblems, isQuoted, STEERING_FIX, summarizeAddresses } from '../output/index.ts';
@@ -233,13 +233,9 @@ export function rateMetrics(id: string, metrics: string, { sentMs, receivedMs }:
 
 /** Each node reads its own files, so the result holds for the service's user and sandbox. */
 async function checkRestart(client: ApiClient): Promise<CheckResult[]> {
-  try {
-    return (await client.get('GET /v1/restart-check')).items.map((item) => ({ check: 'restart', ...item }));
-  } catch (error) {
-    if (error instanceof ApiError && error.status === 404)
-      return [findings('restart').skipped('this version cannot check its files')];
-    throw error;
-  }
+  const response = await client.get('GET /v1/restart-check').catch(nullOn(404));
+  if (response === null) return [findings('restart').skipped('this version cannot check its files')];
+  return response.items.map((item) => ({ check: 'restart', ...item }));
 }
 
 /** The readiness of each node covers its listeners. Before there are any, a dry run tests the usual ports. */
@@ -257,10 +253,7 @@ async function checkPorts(
   const found: CheckResult[] = [];
   for (const port of [80, 443]) {
     const request = { params: { name: 'doctor' }, body: { port, protocol: 'http' } };
-    const preview = await client.dryRun('PUT /v1/listeners/:name', request).catch((error: unknown) => {
-      if (error instanceof ApiError && error.status === 403) return null;
-      throw error;
-    });
+    const preview = await client.dryRun('PUT /v1/listeners/:name', request).catch(nullOn(403));
     if (preview === null) return [skipped('testing ports needs an admin token')];
     const errors = preview.warnings.filter(({ path }) => path === 'port');
     found.push(...errors.map(({ message }) => warning(message, PORT_FIX)));

@@ -7,7 +7,7 @@ import { readdirSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { type ErrorDetail, errorText, EXIT, FlotillaError, isObject, oneLine, UNIT_ADVICE } from '@flotilla/shared';
 import { canonicalize, parseYaml, readCertificateFiles, YamlSyntaxError } from '@flotilla/shared/yaml';
-import { CliError } from '../cli-error.ts';
+import { attempting } from '../cli-error.ts';
 import { ApiError } from '../client/index.ts';
 import { remark } from '../output/index.ts';
 import { combine } from './combine.ts';
@@ -62,13 +62,11 @@ export function readConfigFiles(path: string, code?: RefusalCode): ConfigFiles {
 
 /** Returns null if `path` is not a directory. */
 function filesIn(path: string): string[] | null {
-  try {
+  return attempting(EXIT.usage, `cannot read ${path}`, () => {
     if (path === '-' || !statSync(path).isDirectory()) return null;
     const names = readdirSync(path).filter((name) => CONFIG_FILE.test(name));
     return names.sort().map((name) => join(path, name));
-  } catch (error) {
-    throw new CliError(EXIT.usage, `cannot read ${path}: ${errorText(error)}`);
-  }
+  });
 }
 
 function syntaxError(error: unknown, text: string): Omit<Located, 'path'> {

@@ -3,7 +3,7 @@ import { hash } from 'node:crypto';
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
 import type { AppliedCommit, AppliedInput } from '@flotilla/shared';
-import { type ApiClient, ApiError } from '../client/index.ts';
+import { type ApiClient, nullIfUnsupported } from '../client/index.ts';
 import { HISTORY_MAX_COUNT } from '../limits.ts';
 import { remark } from '../output/index.ts';
 import type { ConfigSource } from './config-source.ts';
@@ -38,12 +38,6 @@ export interface FileBase extends Lineage, Pick<FileFacts, 'saved' | 'commit'> {
   readonly identity: AppliedInput['file'] | null;
   /** The earlier commit of this file, as version 0.5.0 records it. */
   readonly applied: AppliedCommit | null;
-}
-
-/** Older nodes lack the route, and a cluster that still has such a node refuses the record. */
-function nullIfUnsupported(error: unknown): null {
-  if (error instanceof ApiError && (error.code === 'NOT_FOUND' || error.code === 'CONFLICT')) return null;
-  throw error;
 }
 
 /** Returns null if the file has no revision comment. `given` is the commit of a file that Git cannot be asked about. */

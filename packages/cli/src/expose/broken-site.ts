@@ -2,7 +2,7 @@
 import { EXIT } from '@flotilla/shared';
 import { type Document, viewOf } from '@flotilla/shared/apps';
 import { backendIdentities } from '@flotilla/shared/runtime';
-import { type ApiClient, ApiError, LOCAL_READ } from '../client/index.ts';
+import { type ApiClient, LOCAL_READ, nullOn } from '../client/index.ts';
 import { FLOTILLA } from '../invocation.ts';
 import { colors, remark } from '../output/index.ts';
 import type { SiteEdit } from './site.ts';
@@ -15,18 +15,15 @@ export async function failIfBroken(client: ApiClient, edit: SiteEdit, host: stri
   // `reportOutcome` has already reported a site that had a route of its own.
   if (process.exitCode) return;
   const read = (at: number) =>
-    client.get('GET /v1/config/history/:revision', { params: { revision: at }, query: LOCAL_READ }).catch(ifPruned);
+    client
+      .get('GET /v1/config/history/:revision', { params: { revision: at }, query: LOCAL_READ })
+      .catch(nullOn('NOT_FOUND'));
   const previousRevision = (await read(revision))?.previousRevision;
   const previous = previousRevision ? await read(previousRevision) : null;
   if (previous === null || !replacesBackends(previous.config, host, edit)) return;
   remark(`${colors.red('flotilla:')} revision ${revision} sends ${host} to other backends, none of which passes its check
 The change stays in effect. Repair the backends, or run: ${FLOTILLA} rollback ${previousRevision}`);
   process.exitCode = EXIT.failure;
-}
-
-function ifPruned(error: unknown): null {
-  if (error instanceof ApiError && error.code === 'NOT_FOUND') return null;
-  throw error;
 }
 
 /** Whether `before` sends the host's requests to a pool with other backends than the site has now. */

@@ -1,7 +1,7 @@
 /** Reads the configuration of a cluster, edits it, and writes it back only if it has not changed in the meantime. */
 import type { DryRunResponse } from '@flotilla/shared';
 import type { Document } from '@flotilla/shared/apps';
-import { type ApiClient, ApiError, joinQueries } from '../client/index.ts';
+import { type ApiClient, hasErrorCode, joinQueries } from '../client/index.ts';
 import { remarkAffected, whenWritten } from '../guards/index.ts';
 import { listApps } from './app-hosts.ts';
 import type { Edit } from './site.ts';
@@ -42,7 +42,7 @@ export async function editConfig<E extends Omit<Edit, 'pool'>>(
       const body = await whenWritten(client, writing, preview.revision);
       return { edit, preview, revision: body.revision, isWritten: true, isGuarded: body.guarded === true };
     } catch (error) {
-      const isConcurrent = error instanceof ApiError && error.code === 'REVISION_MISMATCH';
+      const isConcurrent = hasErrorCode(error, 'REVISION_MISMATCH');
       if (!isConcurrent || attempt === ATTEMPTS_MAX_COUNT) throw error;
     }
   }

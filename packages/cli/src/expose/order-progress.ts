@@ -1,7 +1,7 @@
 /** Reports on the order of a site's certificate until it is issued, has failed, or the time is over. */
 import { type AcmeCertificate, oneLine } from '@flotilla/shared';
 import type { Document } from '@flotilla/shared/apps';
-import { type ApiClient, isTransient, LOCAL_READ } from '../client/index.ts';
+import { type ApiClient, LOCAL_READ, nullIfTransient } from '../client/index.ts';
 import { FLOTILLA } from '../invocation.ts';
 import { Deadline, NotYet, waitFor } from '../wait.ts';
 
@@ -33,7 +33,9 @@ export function waitForCertificate(
   };
   const failure = (text: string) => ({ isIssued: false, problem: `certificate ${name} ${text}` });
   const attempt = async (): Promise<OrderResult | NotYet> => {
-    const order = await readOrder(client, name);
+    // The order continues while a node restarts, so an unavailable API does not end the wait.
+    const orders = await client.get('GET /v1/acme/certificates', { query: LOCAL_READ }).catch(nullIfTransient);
+    const order = orders?.items.find((item) => item.name === name);
     if (order?.status === 'valid') {
       printOnce(`is valid until ${order.validTo}, and renews itself`);
       return { isIssued: true, problem: null };
@@ -58,17 +60,6 @@ export async function readIssued(client: ApiClient, { certificates }: Document):
   if (!certificates.some(({ acme }) => acme)) return [];
   const { items } = await client.get('GET /v1/acme/certificates');
   return items.flatMap(({ name, status }) => (status === 'valid' ? name : []));
-}
-
-/** The order continues while a node restarts, so an unavailable API does not end the wait. */
-async function readOrder(client: ApiClient, name: string): Promise<AcmeCertificate | undefined> {
-  try {
-    const { items } = await client.get('GET /v1/acme/certificates', { query: LOCAL_READ });
-    return items.find((item) => item.name === name);
-  } catch (error) {
-    if (isTransient(error)) return undefined;
-    throw error;
-  }
 }
 
 function nextStep({ name, nextAttemptAt }: AcmeCertificate): string {

@@ -9,7 +9,7 @@ import {
   type WriteResponse,
 } from '@flotilla/shared';
 import { CliError } from '../cli-error.ts';
-import { type ApiClient, ApiError, type ApiResult, isTransient } from '../client/index.ts';
+import { type ApiClient, ApiError, type ApiResult, hasErrorCode, nullIfTransient, nullOn } from '../client/index.ts';
 import type { ApiContext } from '../command-base/index.ts';
 import { FLOTILLA } from '../invocation.ts';
 import { HISTORY_MAX_COUNT } from '../limits.ts';
@@ -146,12 +146,8 @@ async function covers(
   { revision }: Guard,
   item: string,
 ): Promise<boolean> {
-  try {
-    const { diff } = await client.get('GET /v1/config/history/:revision', { params: { revision } });
-    if (diff?.changes.some((change) => writes(change, item))) return true;
-  } catch (error) {
-    if (!isNotFound(error)) throw error;
-  }
+  const entry = await client.get('GET /v1/config/history/:revision', { params: { revision } }).catch(nullOn(404));
+  if (entry?.diff?.changes.some((change) => writes(change, item))) return true;
   for (const earlier of guards)
     if (earlier.successor === revision && (await covers(client, guards, earlier, item))) return true;
   return false;
@@ -166,8 +162,6 @@ function writes({ path, before, after }: ConfigChange, item: string): boolean {
   return routes.some(({ name, match }) => item === `${path}.${name ?? match.host ?? match.sni}`);
 }
 
-const isNotFound = (error: unknown): boolean => error instanceof ApiError && error.status === 404;
-
 /** Returns the response of a deletion. An item that an active guard can still restore counts as deleted, not unknown. */
 export async function whenDeleted(
   client: ApiClient,
@@ -177,7 +171,7 @@ export async function whenDeleted(
   try {
     return (await deleting).body;
   } catch (error) {
-    if (!isNotFound(error) || !joinsGuards(options) || !WHOLE_ITEM.test(options.item)) throw error;
+    if (!hasErrorCode(error, 404) || !joinsGuards(options) || !WHOLE_ITEM.test(options.item)) throw error;
     const guards = (await readGuards(client)) ?? [];
     for (const guard of guards)
       if (guard.endedAt === null && guard.shift === null && (await covers(client, guards, guard, options.item)))
@@ -196,7 +190,7 @@ function watchGuard({ client, format, retryForMs }: Context, revision: number): 
   let longestMs = 0;
   let stepCount = 0;
   const attempt = async (): Promise<Guard | NotYet> => {
-    const guard = await client.once('GET /v1/guards/:revision', { params: { revision } }).catch(nullIfUnavailable);
+    const guard = await client.once('GET /v1/guards/:revision', { params: { revision } }).catch(nullIfTransient);
     if (guard === null) return UNAVAILABLE;
     const { steps = [], percent = 0, from, to } = guard.shift ?? {};
     for (; (steps[stepCount] ?? Infinity) <= percent; stepCount++) {
@@ -228,11 +222,6 @@ function watchGuard({ client, format, retryForMs }: Context, revision: number): 
   });
 }
 
-function nullIfUnavailable(error: unknown): null {
-  if (isTransient(error)) return null;
-  throw error;
-}
-
 type Written = Pick<WriteResponse, 'revision'> & Partial<WriteResponse>;
 
 /**
@@ -248,7 +237,7 @@ export async function whenWritten(
     return (await writing).body;
   } catch (error) {
     if (!(error instanceof ApiError) || error.code !== 'NOT_SERVED') throw error;
-    const guards = await readGuards(client).catch(nullIfUnavailable);
+    const guards = await readGuards(client).catch(nullIfTransient);
     const revision = guards?.find((guard) => guard.previousRevision === previousRevision)?.revision;
     if (revision === undefined) throw error;
     remark(oneLine(`warning: ${error.message}`));

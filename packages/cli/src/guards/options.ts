@@ -2,7 +2,7 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { EXIT, type Guard, parseDurationMs } from '@flotilla/shared';
 import { CliError } from '../cli-error.ts';
-import { type ApiClient, ApiError, joinQueries, LOCAL_READ, type Query } from '../client/index.ts';
+import { type ApiClient, joinQueries, LOCAL_READ, nullOn, type Query } from '../client/index.ts';
 import { duration } from '../command-base/index.ts';
 
 /** The bounds of the latency buckets. The schema has them too, but takes too long to load for every command. */
@@ -114,10 +114,5 @@ export const tooOld = (): CliError =>
 
 /** Returns the newest guard first, or null if the node's version has no guards. */
 export async function readGuards(client: ApiClient, query: Query = ''): Promise<readonly Guard[] | null> {
-  try {
-    return (await client.get('GET /v1/guards', { query })).items;
-  } catch (error) {
-    if (error instanceof ApiError && error.status === 404) return null;
-    throw error;
-  }
+  return (await client.get('GET /v1/guards', { query }).catch(nullOn(404)))?.items ?? null;
 }

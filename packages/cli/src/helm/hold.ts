@@ -2,7 +2,7 @@
  * Keeps Kubernetes from replacing a pod before its node may stop. By itself, Kubernetes starts with the highest number,
  * even while a pod with a lower one is missing.
  */
-import { ApiError, mayStop, stopText } from '../client/index.ts';
+import { hasErrorCode, mayStop, stopText } from '../client/index.ts';
 import { ROUTES_WAIT_MS } from '../limits.ts';
 import { show } from '../output/index.ts';
 import { listObjects, patchObject } from './kubernetes.ts';
@@ -55,7 +55,7 @@ export async function assertMayStop(release: Release, name: string): Promise<voi
       throw new Refusal(`${stopText(id, decision)}. Its pod was not replaced. Repair the cluster, and run Helm again`);
     } catch (error) {
       // The nodes reject a new token of the Secret until their pods are replaced, so the pods' readiness has to do.
-      if (!(error instanceof ApiError && [401, 403].includes(error.status))) throw error;
+      if (!hasErrorCode(error, 401, 403)) throw error;
       const readyCount = pods.filter((other) => other !== pod && isReady(other)).length;
       if (readyCount < Object.keys(release.machines).length - 1)
         throw new Error('another pod is not ready', { cause: error });

@@ -4,7 +4,7 @@
  */
 import { isIPv6, SocketAddress } from 'node:net';
 import { isDeepStrictEqual } from 'node:util';
-import { ApiError } from '../client/index.ts';
+import { hasErrorCode } from '../client/index.ts';
 import { show } from '../output/index.ts';
 import { ON_DELETE, partitioned } from './hold.ts';
 import { deleteObject, listObjects, type Metadata, patchObject } from './kubernetes.ts';
@@ -135,7 +135,7 @@ export async function checkMachines(release: Release, set: StatefulSet): Promise
   const previousIds = [...new Set([...(unfinished ?? []), ...Object.keys(installed.addresses).map(idOf)])];
   const { situation, found, pods } = await observe(release, previousIds);
   const refusal = (why: string): Refusal => new Refusal(`machines cannot change: ${why}`);
-  if (found.members === null && found.errors.some((error) => error instanceof ApiError && error.status === 401))
+  if (found.members === null && found.errors.some((error) => hasErrorCode(error, 401)))
     throw refusal('the nodes accept no admin token in plain text from apiTokens in the Secret');
   if (found.members?.some(({ version }) => STOPS_ABRUPTLY.test(version)))
     throw refusal('a member runs version 0.3.0. Upgrade with the same machines first');

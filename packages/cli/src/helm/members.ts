@@ -1,7 +1,7 @@
 /** Reads and removes the members of the cluster, while some of its machines may be dead or no longer belong to it. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { MemberStatus } from '@flotilla/shared';
-import { type ApiClient, ApiError } from '../client/index.ts';
+import { type ApiClient, nullOn } from '../client/index.ts';
 import { clientFor } from './release.ts';
 
 const READ_MAX_MS = 5_000;
@@ -38,9 +38,5 @@ export function readMembers(
 
 /** The cluster refuses a removal that would cost its quorum. */
 export async function removeMember(client: ApiClient, id: string): Promise<void> {
-  try {
-    await client.call('DELETE /v1/members/:id', { params: { id } });
-  } catch (error) {
-    if (!(error instanceof ApiError && error.code === 'NOT_FOUND')) throw error;
-  }
+  await client.call('DELETE /v1/members/:id', { params: { id } }).catch(nullOn('NOT_FOUND'));
 }

@@ -3,7 +3,7 @@
  * connections when they stop, so they are drained first.
  */
 import { errorText } from '@flotilla/shared';
-import { type ApiClient, ApiError, LOCAL_READ } from '../client/index.ts';
+import { type ApiClient, LOCAL_READ, nullOn } from '../client/index.ts';
 import { ROUTES_WAIT_MS } from '../limits.ts';
 import { remark, show } from '../output/index.ts';
 import { Deadline } from '../wait.ts';
@@ -94,14 +94,10 @@ export async function completeRollout(release: Release): Promise<void> {
 
 const hasAbruptMember = (release: Release): Promise<boolean> =>
   eventually('the versions of the members', async () => {
-    try {
-      const members = await (await clientOf(release))?.get('GET /v1/members', { query: LOCAL_READ });
-      return members?.items.some(({ version }) => STOPS_ABRUPTLY.test(version)) ?? false;
-    } catch (error) {
-      // Without a valid token, no node can be drained.
-      if (error instanceof ApiError && error.status === 401) return false;
-      throw error;
-    }
+    const client = await clientOf(release);
+    // Without a valid token, no node can be drained.
+    const members = await client?.get('GET /v1/members', { query: LOCAL_READ }).catch(nullOn(401));
+    return members?.items.some(({ version }) => STOPS_ABRUPTLY.test(version)) ?? false;
   });
 
 /** Replaces the pods that do not run, whatever their numbers, because the upgrade may be their repair. */
@@ -195,10 +191,7 @@ export async function drainMember(release: Release, id: string, force: boolean):
 /** Ends the drain of a node, if a hook has started it. */
 export async function undrain(release: Release, id: string): Promise<void> {
   const [client, params] = [await readyClient(release), { id }];
-  try {
-    const { reason } = await client.get('GET /v1/members/:id/drain', { params });
-    if (reason === DRAIN_REASON) await client.call('DELETE /v1/members/:id/drain', { params });
-  } catch (error) {
-    if (!(error instanceof ApiError && error.code === 'NOT_FOUND')) throw error;
-  }
+  const current = await client.get('GET /v1/members/:id/drain', { params }).catch(nullOn('NOT_FOUND'));
+  if (current?.reason !== DRAIN_REASON) return;
+  await client.call('DELETE /v1/members/:id/drain', { params }).catch(nullOn('NOT_FOUND'));
 }

@@ -1,9 +1,9 @@
 /** Runs `flotilla import --check-ingresses`: previews a migration from ingress-nginx. It connects to nothing. */
 import { checkIngresses } from '@flotilla/node';
-import { errorText, EXIT } from '@flotilla/shared';
+import { EXIT } from '@flotilla/shared';
 import { readTextFile } from '@flotilla/shared/runtime';
 import { parseYaml, YamlSyntaxError } from '@flotilla/shared/yaml';
-import { CliError } from '../cli-error.ts';
+import { attempting, CliError } from '../cli-error.ts';
 import { type OutputFormat, renderValue, show } from '../output/index.ts';
 
 export interface CheckOptions {
@@ -48,12 +48,7 @@ export async function runIngressCheck(paths: readonly string[], options: CheckOp
 }
 
 function documentsIn(path: string): unknown[] {
-  let text: string;
-  try {
-    ({ text } = readTextFile(path === '-' ? 0 : path));
-  } catch (error) {
-    throw new CliError(EXIT.usage, `cannot read ${path}: ${errorText(error)}`);
-  }
+  const { text } = attempting(EXIT.usage, `cannot read ${path}`, () => readTextFile(path === '-' ? 0 : path));
   try {
     // The list of a whole cluster can exceed the limits for YAML.
     return /^\s*\{/.test(text) ? [JSON.parse(text)] : text.split(/^---(?:[ \t].*)?$/m).map(parseYaml);

@@ -5,8 +5,8 @@ import { createServer, type Socket } from 'node:net';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isLoopback } from '@flotilla/node';
-import { DATA_FILES, errorText, EXIT, type HostPort } from '@flotilla/shared';
-import { CliError } from '../cli-error.ts';
+import { DATA_FILES, EXIT, type HostPort } from '@flotilla/shared';
+import { attempting, CliError } from '../cli-error.ts';
 import { SECRET_MODE } from '../files.ts';
 import { lacksData, lostDataAdvice } from './diagnosis.ts';
 import type { Installation } from './installation.ts';
@@ -58,16 +58,14 @@ async function findCaller(address: HostPort): Promise<string | null> {
 /** Allows the node to create a cluster at its next start. */
 export function writeNewClusterMark({ dataDir, owner }: Installation): void {
   const file = join(dataDir, DATA_FILES.newCluster);
-  try {
+  attempting(EXIT.disk, `cannot write ${file}`, () => {
     // A parent may be the settings directory, which other users must be able to read despite a strict umask.
     createParents(dirname(dataDir));
     const isNew = mkdirSync(dataDir, { recursive: true, mode: 0o700 }) !== undefined;
     rmSync(file, { force: true });
     writeFileSync(file, '', { mode: SECRET_MODE, flag: 'wx', flush: true });
     if (owner !== null) for (const path of isNew ? [file, dataDir] : [file]) lchownSync(path, owner.uid, owner.gid);
-  } catch (error) {
-    throw new CliError(EXIT.disk, `cannot write ${file}: ${errorText(error)}`);
-  }
+  });
 }
 
 function createParents(directory: string): void {

@@ -23,8 +23,8 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import type { SettingKey } from '@flotilla/node';
-import { archivePath, errorText, EXIT } from '@flotilla/shared';
-import { CliError } from '../cli-error.ts';
+import { archivePath, EXIT } from '@flotilla/shared';
+import { attempting, CliError } from '../cli-error.ts';
 import { SECRET_MODE } from '../files.ts';
 import { remark } from '../output/index.ts';
 import { type Installation, readNodeSettings } from './installation.ts';
@@ -156,11 +156,4 @@ function writeTemporary(path: string, text: string, mode: number, owner: Install
   return temporary;
 }
 
-function writing(path: string, write: () => void): void {
-  try {
-    write();
-  } catch (error) {
-    if (error instanceof CliError) throw error;
-    throw new CliError(EXIT.disk, `cannot write ${path}: ${errorText(error)}`);
-  }
-}
+const writing = (path: string, write: () => void): void => attempting(EXIT.disk, `cannot write ${path}`, write);

@@ -2,11 +2,11 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { EXIT, type SitesStatus } from '@flotilla/shared';
 import { CliError } from '../cli-error.ts';
-import type { ApiClient } from '../client/index.ts';
+import { type ApiClient, explainOn } from '../client/index.ts';
 import { apiCommand, apiContext, duration } from '../command-base/index.ts';
 import { examples, FLOTILLA } from '../invocation.ts';
 import { showDone, showStep } from '../output/index.ts';
-import { follow, isMissingEndpoint } from './follow.ts';
+import { follow } from './follow.ts';
 import { sitesText } from './text.ts';
 
 const DEADLINE_DEFAULT_MS = 300_000;
@@ -44,14 +44,10 @@ export function registerSites(program: Command): void {
   program.addCommand(sites);
 }
 
-async function requireEndpoint(client: ApiClient): Promise<SitesStatus> {
-  try {
-    return await client.get('GET /v1/sites');
-  } catch (error) {
-    if (!isMissingEndpoint(error)) throw error;
-    throw new CliError(EXIT.failure, 'the node runs a version that does not support locations; upgrade it first');
-  }
-}
+const requireEndpoint = (client: ApiClient): Promise<SitesStatus> =>
+  client
+    .get('GET /v1/sites')
+    .catch(explainOn(404, 'the node runs a version that does not support locations; upgrade it first'));
 
 async function requireSite(client: ApiClient, site: string): Promise<void> {
   const names = (await requireEndpoint(client)).sites.map(({ name }) => name);

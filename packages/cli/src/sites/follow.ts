@@ -11,9 +11,6 @@ import { type Goal, type Progress, progressOf, START } from './progress.ts';
 /** A node that hangs must not use up the deadline while other nodes could respond. */
 const POLL_TIMEOUT_MS = 3_000;
 
-/** Versions before the sites do not have their endpoints. */
-export const isMissingEndpoint = (error: unknown): boolean => error instanceof ApiError && error.status === 404;
-
 /** Returns null if the node has no sites, or does not watch them, like a witness. */
 export async function readSites(client: ApiClient): Promise<SitesStatus | null> {
   try {

@@ -1,7 +1,6 @@
 /** Reads the busiest clients and paths for `flotilla top`. The node that responds collects them from the others. */
-import { BUSIEST_MAX_COUNT, EXIT } from '@flotilla/shared';
-import { CliError } from '../cli-error.ts';
-import { type ApiClient, ApiError } from '../client/index.ts';
+import { BUSIEST_MAX_COUNT } from '@flotilla/shared';
+import { type ApiClient, explainOn, hasErrorCode } from '../client/index.ts';
 import type { Busiest } from './busiest-screen.ts';
 
 export class BusiestSource {
@@ -14,13 +13,10 @@ export class BusiestSource {
     this.#host = host;
   }
 
-  async read(limit: number): Promise<Busiest> {
-    try {
-      return await this.#client.get('GET /v1/busiest', { query: this.#query(limit), skipsNotFound: true });
-    } catch (error) {
-      if (!(error instanceof ApiError) || error.status !== 404) throw error;
-      throw new CliError(EXIT.failure, 'the version of this node does not count clients and paths; upgrade it');
-    }
+  read(limit: number): Promise<Busiest> {
+    return this.#client
+      .get('GET /v1/busiest', { query: this.#query(limit), skipsNotFound: true })
+      .catch(explainOn(404, 'the version of this node does not count clients and paths; upgrade it'));
   }
 
   /** Returns only the top rows. The overview also works for a viewer and with an older node, so errors are ignored. */
@@ -29,7 +25,7 @@ export class BusiestSource {
     try {
       return await this.#client.once('GET /v1/busiest', { query: this.#query(1) });
     } catch (error) {
-      this.#isForbidden = error instanceof ApiError && error.status === 403;
+      this.#isForbidden = hasErrorCode(error, 403);
       return undefined;
     }
   }

@@ -9,7 +9,7 @@ import { join, resolve } from 'node:path';
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { errorText, EXIT } from '@flotilla/shared';
 import type { CertificateView } from '../../authority.ts';
-import { CliError } from '../../cli-error.ts';
+import { attempting, CliError } from '../../cli-error.ts';
 import { apiCommand, apiContext, localNodeIn, wholeNumber } from '../../command-base/index.ts';
 import { filesOf, readText, refuseToOverwrite, SECRET_MODE, writeAtomically, writePair } from '../../files.ts';
 import { examples, FLOTILLA } from '../../invocation.ts';
@@ -119,12 +119,10 @@ function issueCommand(): Command {
       const authority = { certPem: readText(ca.cert, hint), keyPem: readText(ca.key, hint) };
       refuseToOverwrite([files.cert, files.key], force === true);
       const { issueCertificate } = await loadAuthority();
-      try {
-        writePair(files, await issueCertificate(authority, { nodeId: node, hosts: host, days }));
-      } catch (error) {
-        if (error instanceof CliError) throw error;
+      const pair = await issueCertificate(authority, { nodeId: node, hosts: host, days }).catch((error: unknown) => {
         throw new CliError(EXIT.failure, `cannot use the CA in ${dir}: ${errorText(error)}`);
-      }
+      });
+      writePair(files, pair);
       const lines = { FLOTILLA_TLS_CA: ca.cert, FLOTILLA_TLS_CERT: files.cert, FLOTILLA_TLS_KEY: files.key };
       for (const [name, path] of Object.entries(lines)) show(`${name}=${resolve(path)}`);
       remark(
@@ -153,7 +151,13 @@ function showCommand(): Command {
       const paths = files.length > 0 ? files : certificatesIn(dir);
       const caPem = existsSync(ca) ? readText(ca, 'check its permissions') : null;
       const { viewCertificate } = await loadAuthority();
-      const views = paths.map((path) => ({ file: path, ...view(path, (text) => viewCertificate(text, caPem)) }));
+      const views = paths.map((file) => {
+        const text = readText(file, `specify a PEM file; for a host or an app, run: ${FLOTILLA} certs list NAME`);
+        return {
+          file,
+          ...attempting(EXIT.failure, `${file} is not a certificate`, () => viewCertificate(text, caPem)),
+        };
+      });
       show(
         renderList(output, {
           value: { items: views },
@@ -214,22 +218,10 @@ function resealCommand(): Command {
     .addHelpText('after', examples('certs reseal'));
 }
 
-function view(path: string, read: (text: string) => CertificateView): CertificateView {
-  const text = readText(path, `specify a PEM file; for a host or an app, run: ${FLOTILLA} certs list NAME`);
-  try {
-    return read(text);
-  } catch (error) {
-    throw new CliError(EXIT.failure, `${path} is not a certificate: ${errorText(error)}`);
-  }
-}
-
 function certificatesIn(directory: string): string[] {
-  try {
-    const names = readdirSync(directory).filter((name) => name.endsWith('.pem') && !name.endsWith('-key.pem'));
-    return names.sort().map((name) => join(directory, name));
-  } catch (error) {
-    throw new CliError(EXIT.failure, `cannot read ${directory}: ${errorText(error)}`);
-  }
+  const all = attempting(EXIT.failure, `cannot read ${directory}`, () => readdirSync(directory));
+  const names = all.filter((name) => name.endsWith('.pem') && !name.endsWith('-key.pem'));
+  return names.sort().map((name) => join(directory, name));
 }
 
 const inDirectory = (directory: string): string => (directory === DIRECTORY_DEFAULT ? '' : ` --dir ${directory}`);

@@ -5,7 +5,7 @@
 import type { Command } from 'commander';
 import { type ConfigDiff, errorText, EXIT, isSame, oneLine } from '@flotilla/shared';
 import { CliError } from '../../cli-error.ts';
-import { type ApiClient, ApiError, joinQueries } from '../../client/index.ts';
+import { type ApiClient, joinQueries, nullOn } from '../../client/index.ts';
 import { apiContext, confirm } from '../../command-base/index.ts';
 import {
   type ConfigFiles,
@@ -166,12 +166,10 @@ async function needsNoMerge(
   const keep = [...values, ...(hasApps ? ['apps'] : [])].join(',');
   if (keep === '') return false;
   const query = joinQueries({ keep, base, input }, forceQuery(options));
-  try {
-    return isSame((await client.dryRun('PUT /v1/config', { query, yaml: JSON.stringify(own) })).diff.changes, changes);
-  } catch (error) {
-    if (error instanceof ApiError && ['INVALID_CONFIG', 'CONFLICT', 'BAD_REQUEST'].includes(error.code)) return false;
-    throw error;
-  }
+  const alone = await client
+    .dryRun('PUT /v1/config', { query, yaml: JSON.stringify(own) })
+    .catch(nullOn('INVALID_CONFIG', 'CONFLICT', 'BAD_REQUEST'));
+  return alone !== null && isSame(alone.diff.changes, changes);
 }
 
 /** Returns warnings if a revision comment does not protect the changes of others, although the user may expect it to. */
@@ -242,13 +240,8 @@ async function advanceBase(
 
 /** Compares without merging or keeping values. Returns null if the file needs a key or secret that is gone. */
 async function exactDiff(client: ApiClient, proposal: Proposal): Promise<ConfigDiff | null> {
-  const query = keepQuery(proposal, true);
-  try {
-    return (await client.dryRun('PUT /v1/config', { query, yaml: JSON.stringify(proposal.own) })).diff;
-  } catch (error) {
-    if (error instanceof ApiError && error.code === 'INVALID_CONFIG') return null;
-    throw error;
-  }
+  const request = { query: keepQuery(proposal, true), yaml: JSON.stringify(proposal.own) };
+  return (await client.dryRun('PUT /v1/config', request).catch(nullOn('INVALID_CONFIG')))?.diff ?? null;
 }
 
 export async function diffClusterFile(files: ConfigFiles, options: DiffOptions, command: Command): Promise<void> {

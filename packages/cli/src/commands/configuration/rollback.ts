@@ -3,7 +3,7 @@ import { type Command, Option } from 'commander';
 import { type DryRunResponse, EXIT } from '@flotilla/shared';
 import { appOption, type DecisionOptions, loadOperateApp, takeOverOption } from '../../apps/index.ts';
 import { CliError } from '../../cli-error.ts';
-import { type ApiClient, ApiError, joinQueries } from '../../client/index.ts';
+import { type ApiClient, joinQueries, nullOn } from '../../client/index.ts';
 import { apiCommand, apiContext, confirm, waitOption, wholeNumber } from '../../command-base/index.ts';
 import {
   confirmedApps,
@@ -115,11 +115,8 @@ async function plan(client: ApiClient, revision: number, options: Options): Prom
   const exact = await dryRun(exactBody);
   if (options.exact === true) return { body: exactBody, preview: exact, left: '' };
   const body = { revision, keep: ['certificates', 'states', ...apps] };
-  let preview: DryRunResponse;
-  try {
-    preview = await dryRun(body);
-  } catch (error) {
-    if (!(error instanceof ApiError) || error.code !== 'BAD_REQUEST') throw error;
+  const preview = await dryRun(body).catch(nullOn('BAD_REQUEST'));
+  if (preview === null) {
     remark('This node runs an older version, which also restores certificates and drained backends.');
     return { body: exactBody, preview: exact, left: '' };
   }

@@ -2,7 +2,7 @@
 import { Command, Option } from 'commander';
 import { type ApiResponse, EXIT } from '@flotilla/shared';
 import { CliError } from '../../cli-error.ts';
-import { ApiError, type CallOptions } from '../../client/index.ts';
+import { type CallOptions, explainOn } from '../../client/index.ts';
 import { apiCommand, apiContext, duration, readWithLocalFallback } from '../../command-base/index.ts';
 import { examples, FLOTILLA } from '../../invocation.ts';
 import { colors, type Column, localTime, remark, renderList, show, showDone } from '../../output/index.ts';
@@ -86,10 +86,10 @@ function expiryText({ expiresAt }: Token): string {
   return expiresAt <= Date.now() ? 'expired' : localTime(expiresAt);
 }
 
-function explainOldNode(error: unknown): never {
-  if (!(error instanceof ApiError) || error.status !== 404) throw error;
-  throw new CliError(EXIT.failure, 'this node runs a version that has tokens only in files; upgrade all nodes first');
-}
+const explainOldNode = explainOn(
+  404,
+  'this node runs a version that has tokens only in files; upgrade all nodes first',
+);
 
 async function create(name: string, options: CreateOptions, command: Command): Promise<void> {
   const { role, app: apps, host: hosts, backends, expires: ttlMs } = options;

@@ -11,7 +11,7 @@ import {
   groupProblems,
 } from '@flotilla/shared';
 import { appArgument, appFields, findApp, usesPool } from '../../apps/index.ts';
-import { type ApiClient, ApiError, LOCAL_READ, type MayLack } from '../../client/index.ts';
+import { type ApiClient, LOCAL_READ, type MayLack, nullOn } from '../../client/index.ts';
 import { apiCommand, apiContext, type ApiContext, numberBetween, showAddresses } from '../../command-base/index.ts';
 import { examples, FLOTILLA } from '../../invocation.ts';
 import {
@@ -152,14 +152,9 @@ function storeRow({ store }: NodeStatus): [string, unknown][] {
 
 /** Returns null if there are no virtual addresses. */
 async function readSteering(client: ApiClient): Promise<ApiResponse<'GET /v1/steering'> | null> {
-  try {
-    const steering = await client.get('GET /v1/steering', { query: LOCAL_READ });
-    return steering.addresses.length > 0 ? steering : null;
-  } catch (error) {
-    // Version 0.1.0 lacks the route.
-    if (error instanceof ApiError && error.status === 404) return null;
-    throw error;
-  }
+  // Version 0.1.0 lacks the route.
+  const steering = await client.get('GET /v1/steering', { query: LOCAL_READ }).catch(nullOn(404));
+  return steering?.addresses.length ? steering : null;
 }
 
 /** A cluster in Kubernetes can have hundreds of addresses. */

@@ -1,8 +1,7 @@
 /** `flotilla events`: what has happened in a period of the past week. */
 import type { Command } from 'commander';
-import { type ApiResponse, EXIT, type JournalEntry, oneLine } from '@flotilla/shared';
-import { CliError } from '../../cli-error.ts';
-import { ApiError } from '../../client/index.ts';
+import { type ApiResponse, type JournalEntry, oneLine } from '@flotilla/shared';
+import { explainOn } from '../../client/index.ts';
 import {
   apiCommand,
   apiContext,
@@ -45,10 +44,8 @@ async function runEvents(options: PeriodOptions & { readonly limit?: number }, c
   const period = periodOf(options);
   const query = { ...period, limit: options.limit };
   await showAddresses(context);
-  const found = await client.get('GET /v1/journal', { query }).catch((error: unknown) => {
-    if (!(error instanceof ApiError && error.status === 404)) throw error;
-    throw new CliError(EXIT.failure, `this node's version keeps no journal. Upgrade it, or run: ${FLOTILLA} audit`);
-  });
+  const tooOld = `this node's version keeps no journal. Upgrade it, or run: ${FLOTILLA} audit`;
+  const found = await client.get('GET /v1/journal', { query }).catch(explainOn(404, tooOld));
   if (format !== 'table') show(renderValue(format, found));
   else if (found.items.length > 0) show(found.items.map(lineOf).join('\n'));
   else remark(`nothing was recorded from ${localTime(period.since ?? 0)} to ${localTime(period.until ?? Date.now())}`);

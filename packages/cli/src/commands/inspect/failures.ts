@@ -4,7 +4,7 @@ import { type ApiResponse, EXIT } from '@flotilla/shared';
 import { backendId } from '@flotilla/shared/yaml';
 import { appOption, findApp, findAppIfAny, remarkIfAppName } from '../../apps/index.ts';
 import { CliError } from '../../cli-error.ts';
-import { type ApiClient, ApiError, LOCAL_READ } from '../../client/index.ts';
+import { type ApiClient, ApiError, hasErrorCode, LOCAL_READ } from '../../client/index.ts';
 import {
   apiCommand,
   apiContext,
@@ -89,7 +89,7 @@ async function search(client: ApiClient, query: URLSearchParams): Promise<ApiRes
   const read = () => client.get('GET /v1/failures', { query: query.toString() });
   const found = await read().catch((error: unknown) => {
     // The API limits a token for apps to those apps, and lets it choose no others.
-    if (!(error instanceof ApiError && error.status === 403 && query.has('apps'))) throw error;
+    if (!(hasErrorCode(error, 403) && query.has('apps'))) throw error;
     query.delete('apps');
     remark('this token searches all its apps at once; to narrow the search, add --host');
     return read();

@@ -3,7 +3,7 @@
  * after the last printed change.
  */
 import type { Command } from 'commander';
-import { type ApiClient, ApiError, isTransient, parseResponse, type ServerEvent } from '../../client/index.ts';
+import { type ApiClient, hasErrorCode, isTransient, parseResponse, type ServerEvent } from '../../client/index.ts';
 import { apiCommand, apiContext, showAddresses, wholeNumber } from '../../command-base/index.ts';
 import { examples } from '../../invocation.ts';
 import { RETRY_PAUSE_MS } from '../../limits.ts';
@@ -63,7 +63,7 @@ async function follow({ client, retryForMs, signal, print }: WatchContext, optio
       if (!signal.aborted) remark(colors.dim('connection closed; reconnecting'));
       reconnecting.restart(retryForMs);
     } catch (error) {
-      if (error instanceof ApiError && error.status === TOO_OLD && options.from !== from) {
+      if (hasErrorCode(error, TOO_OLD) && options.from !== from) {
         remark(colors.yellow('some changes were missed and are no longer available; continuing from now'));
         from = undefined;
         lastId = undefined;

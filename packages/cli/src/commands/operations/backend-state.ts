@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { Option } from 'commander';
 import { type BackendState, type BackendUsage, errorText, EXIT } from '@flotilla/shared';
 import { CliError } from '../../cli-error.ts';
-import { type ApiClient, ApiError } from '../../client/index.ts';
+import { type ApiClient, hasErrorCode } from '../../client/index.ts';
 import { type ApiContext, duration, findBackend, showAddresses } from '../../command-base/index.ts';
 import { FLOTILLA } from '../../invocation.ts';
 import { DRAIN_POLL_MS, FAILOVER } from '../../limits.ts';
@@ -15,7 +15,6 @@ import { LogLedger, readReleases } from './deploy/log-ledger.ts';
 const PROGRESS_EVERY_MS = 1_000;
 
 export const warn = (text: string): void => remark(colors.yellow(`warning: ${text}`));
-export const isNotFound = (error: unknown): boolean => error instanceof ApiError && error.code === 'NOT_FOUND';
 
 export function timeoutOption(description: string): Option {
   return new Option('--timeout <time>', description)
@@ -60,7 +59,7 @@ export class BackendControl {
     const call = { params: backendParams(target), ...FAILOVER };
     const read = () => this.#client.get('GET /v1/pools/:pool/backends/:name/usage', { ...call, skipsNotFound: true });
     const usage = await read().catch(async (error: unknown) => {
-      if (!isNotFound(error)) throw error;
+      if (!hasErrorCode(error, 'NOT_FOUND')) throw error;
       // If the backend exists, it is the route that the servers lack.
       await this.#client.get('GET /v1/pools/:pool/backends/:name', call);
       throw new CliError(

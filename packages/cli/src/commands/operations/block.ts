@@ -14,7 +14,7 @@ import {
   parseNetwork,
 } from '@flotilla/shared';
 import { CliError } from '../../cli-error.ts';
-import { ApiError } from '../../client/index.ts';
+import { explainOn } from '../../client/index.ts';
 import { apiCommand, apiContext, duration, numberBetween, readWithLocalFallback } from '../../command-base/index.ts';
 import { readDocument } from '../../document/index.ts';
 import { examples, FLOTILLA } from '../../invocation.ts';
@@ -173,13 +173,10 @@ async function inBatches<T>(addresses: readonly string[], done: string, send: (b
   return results;
 }
 
-function explainOlderNode(error: unknown): never {
-  if (!(error instanceof ApiError) || error.code !== 'NOT_FOUND') throw error;
-  throw new CliError(
-    EXIT.failure,
-    "this node's version has no blocks; upgrade all nodes, or use the listener's `deny`",
-  );
-}
+const explainOlderNode = explainOn(
+  'NOT_FOUND',
+  "this node's version has no blocks; upgrade all nodes, or use the listener's `deny`",
+);
 
 /** Nodes apply the log in order, so one that has confirmed the last batch has them all. */
 function lastConfirmation(results: readonly Confirmation[]): Confirmation {

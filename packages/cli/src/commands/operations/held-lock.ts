@@ -2,7 +2,7 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { hostname } from 'node:os';
 import { errorText } from '@flotilla/shared';
-import { type ApiClient, ApiError, isTransient } from '../../client/index.ts';
+import { type ApiClient, hasErrorCode, isTransient } from '../../client/index.ts';
 import { LOCK_RETRY_MS } from '../../limits.ts';
 import { remark } from '../../output/index.ts';
 import { waitFor } from '../../wait.ts';
@@ -57,9 +57,7 @@ export function acquire(client: ApiClient, name: string, options: LockOptions): 
   });
 }
 
-export function isHeld(error: unknown): boolean {
-  return error instanceof ApiError && error.code === 'CONFLICT';
-}
+export const isHeld = (error: unknown): boolean => hasErrorCode(error, 'CONFLICT');
 
 /** Renews a lease until `release` is called. */
 export class HeldLock {

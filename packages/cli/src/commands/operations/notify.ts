@@ -2,7 +2,7 @@
 import { Command } from 'commander';
 import { EXIT } from '@flotilla/shared';
 import { CliError } from '../../cli-error.ts';
-import { ApiError } from '../../client/index.ts';
+import { hasErrorCode } from '../../client/index.ts';
 import { apiCommand, apiContext } from '../../command-base/index.ts';
 import { examples } from '../../invocation.ts';
 import { renderRecord, show } from '../../output/index.ts';
@@ -30,7 +30,7 @@ async function runTest(secret: string | undefined, { from }: { from?: string }, 
   const { client, format } = apiContext(command);
   const request = { ...CALL, body: { urlSecret: secret, node: from } };
   const { body } = await client.call('POST /v1/notifications/test', request).catch((error: unknown) => {
-    const isOlder = error instanceof ApiError && error.code === 'NOT_FOUND' && from === undefined;
+    const isOlder = hasErrorCode(error, 'NOT_FOUND') && from === undefined;
     throw isOlder ? new CliError(EXIT.failure, 'the cluster has a node that is too old for notifications') : error;
   });
   const lines = body.items.map(({ urlSecret, format: kind, error }) => {

@@ -2,8 +2,8 @@
 import type { Command } from 'commander';
 import { type Config, type DrainStatus, errorText, EXIT, oneLine } from '@flotilla/shared';
 import { appOption, loadOperateApp } from '../../apps/index.ts';
-import { CliError } from '../../cli-error.ts';
-import { type ApiClient, ApiError, type MayLack, mayStop, stopText } from '../../client/index.ts';
+import { attempting, CliError } from '../../cli-error.ts';
+import { type ApiClient, hasErrorCode, type MayLack, mayStop, stopText } from '../../client/index.ts';
 import { apiCommand, apiContext, duration, hasAddress, readWithLocalFallback } from '../../command-base/index.ts';
 import { replaceUserFile, SECRET_MODE } from '../../files.ts';
 import { examples, FLOTILLA } from '../../invocation.ts';
@@ -150,7 +150,7 @@ async function endDrain(client: ApiClient, id: string): Promise<{ readonly body:
   try {
     return await client.call('DELETE /v1/members/:id/drain', { params: { id } });
   } catch (error) {
-    if (!(error instanceof ApiError && error.code === 'NOT_FOUND')) throw error;
+    if (!hasErrorCode(error, 'NOT_FOUND')) throw error;
     const { items } = await client.get('GET /v1/members');
     if (!items.some((member) => member.id === id)) throw error;
     return null;
@@ -238,11 +238,7 @@ function backupCommand(): Command {
         });
         return writeOut(text);
       }
-      try {
-        replaceUserFile(file, text, SECRET_MODE);
-      } catch (error) {
-        throw new CliError(EXIT.disk, `cannot write the backup: ${errorText(error)}`);
-      }
+      attempting(EXIT.disk, 'cannot write the backup', () => replaceUserFile(file, text, SECRET_MODE));
       if (format !== 'table')
         show(renderValue(format, { file, revision: body.revision, keysLeftOut: body.keysLeftOut }));
       if (body.keysLeftOut === 0) return remark(`saved to ${file}; to restore it: ${FLOTILLA} restore ${file}`);

@@ -3,7 +3,7 @@ import type { Command } from 'commander';
 import { canonicalHost, EXIT } from '@flotilla/shared';
 import { remarkIfAppName } from '../../apps/index.ts';
 import { CliError } from '../../cli-error.ts';
-import { ApiError } from '../../client/index.ts';
+import { explainOn } from '../../client/index.ts';
 import { apiCommand, apiContext } from '../../command-base/index.ts';
 import { examples } from '../../invocation.ts';
 import { FAILOVER } from '../../limits.ts';
@@ -33,10 +33,7 @@ async function purge(text: string, _options: unknown, command: Command): Promise
   const { hasQuery, ...target } = parsePurgeTarget(text);
   const { body } = await client
     .call('POST /v1/cache/purge', { ...FAILOVER, skipsNotFound: true, body: target })
-    .catch((error: unknown) => {
-      if (!(error instanceof ApiError) || error.code !== 'NOT_FOUND') throw error;
-      throw new CliError(EXIT.failure, "this node's version has no cache; upgrade all nodes");
-    });
+    .catch(explainOn('NOT_FOUND', "this node's version has no cache; upgrade all nodes"));
   const { host, pathPrefix, isCached, confirmed, unconfirmed, warnings } = body;
   const purged = `purged ${host}${pathPrefix === '/' ? '' : pathPrefix}${nodesText(confirmed)}`;
   showDone(format, isCached ? purged : 'nothing to purge', body);

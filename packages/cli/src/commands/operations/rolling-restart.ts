@@ -10,6 +10,8 @@ import {
   type ApiClient,
   ApiError,
   type CallOptions,
+  explainOn,
+  hasErrorCode,
   isTransient,
   type MayLack,
   mayStop,
@@ -187,7 +189,7 @@ async function drainBatch({ client, options, report }: Run, batch: readonly Memb
     try {
       if (!isForeign(drain, options)) await startDrain(client, id, { query: { force }, body });
     } catch (error) {
-      if (ids.length > 0 && error instanceof ApiError && error.code === 'CONFLICT') break;
+      if (ids.length > 0 && hasErrorCode(error, 'CONFLICT')) break;
       throw error;
     }
     report(id, 'drains');
@@ -246,13 +248,9 @@ async function startDrain(client: ApiClient, id: string, options: CallOptions): 
 /** Waits through outages, but not after a cancellation, because the next drain of the node would then restart it. */
 async function untilDrained(client: ApiClient, id: string): Promise<void> {
   const check = async (): Promise<NotYet | null> => {
-    try {
-      const { phase } = await client.get('GET /v1/members/:id/drain', { params: { id } });
-      return phase === 'drained' ? null : new NotYet();
-    } catch (error) {
-      if (!(error instanceof ApiError && error.code === 'NOT_FOUND')) throw error;
-      throw new CliError(EXIT.failure, `the drain of ${id} was cancelled; to continue, run the command again`);
-    }
+    const cancelled = explainOn('NOT_FOUND', `the drain of ${id} was cancelled; to continue, run the command again`);
+    const { phase } = await client.get('GET /v1/members/:id/drain', { params: { id } }).catch(cancelled);
+    return phase === 'drained' ? null : new NotYet();
   };
   await waitFor(check, {
     everyMs: DRAIN_POLL_MS,

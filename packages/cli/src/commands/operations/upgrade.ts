@@ -9,7 +9,7 @@ import {
   upgradeHoldLease,
 } from '@flotilla/shared';
 import { CliError } from '../../cli-error.ts';
-import { type ApiClient, ApiError } from '../../client/index.ts';
+import { type ApiClient, explainOn, nullOn } from '../../client/index.ts';
 import { apiCommand, apiContext, confirmOnTerminal } from '../../command-base/index.ts';
 import { examples, FLOTILLA } from '../../invocation.ts';
 import { FAILOVER } from '../../limits.ts';
@@ -38,9 +38,10 @@ export function registerUpgrade(program: Command): void {
     .action(async (options: { yes?: boolean }, command: Command) => {
       const { client, format } = apiContext(command);
       await confirmOnTerminal('Nodes cannot return to the previous version afterwards. Finish the upgrade?', options);
-      const upgrade = (await client.call('POST /v1/upgrade/finish', CALL).catch(nullIfOlder))?.body;
-      if (upgrade === undefined)
-        throw new CliError(EXIT.failure, 'the upgrade cannot be finished: the node runs 0.5.0 or earlier');
+      const tooOld = 'the upgrade cannot be finished: the node runs 0.5.0 or earlier';
+      const { body: upgrade } = await client
+        .call('POST /v1/upgrade/finish', CALL)
+        .catch(explainOn('NOT_FOUND', tooOld));
       const text = `finished: the cluster has feature level ${upgrade.featureLevel}`;
       show(format === 'table' ? text : renderRecord(format, upgrade, []));
     })
@@ -61,13 +62,8 @@ function parseVersion(text: string): string {
   return version;
 }
 
-function nullIfOlder(error: unknown): null {
-  if (error instanceof ApiError && error.code === 'NOT_FOUND') return null;
-  throw error;
-}
-
 async function requestHold(client: ApiClient, version: string): Promise<Upgrade | undefined> {
-  return (await client.call('POST /v1/upgrade/hold', { ...CALL, body: { version } }).catch(nullIfOlder))?.body;
+  return (await client.call('POST /v1/upgrade/hold', { ...CALL, body: { version } }).catch(nullOn('NOT_FOUND')))?.body;
 }
 
 /** Version 0.5.0 knows no holds, but it stores the lease, which every upgraded node reads before it announces itself. */

@@ -8,7 +8,7 @@ import { Command } from 'commander';
 import { configuredDataDir, restoreInto } from '@flotilla/node';
 import { DATA_FILES, errorText, EXIT } from '@flotilla/shared';
 import { blankJsonComments } from '@flotilla/shared/yaml';
-import { CliError } from '../../cli-error.ts';
+import { attempting, CliError } from '../../cli-error.ts';
 import { findLocalNode, localNodeIn } from '../../command-base/index.ts';
 import { readDocument } from '../../document/index.ts';
 import { examples, FLOTILLA } from '../../invocation.ts';
@@ -135,11 +135,11 @@ const HARMLESS_ENTRIES = new Set([
 ]);
 
 function isUnused(data: string): boolean {
-  try {
-    return !existsSync(data) || readdirSync(data).every((name) => HARMLESS_ENTRIES.has(name));
-  } catch (error) {
-    throw new CliError(EXIT.configuration, `cannot use ${data} as the data directory: ${errorText(error)}`);
-  }
+  return attempting(
+    EXIT.configuration,
+    `cannot use ${data} as the data directory`,
+    () => !existsSync(data) || readdirSync(data).every((name) => HARMLESS_ENTRIES.has(name)),
+  );
 }
 
 const stepsAfterInit = (settingsFile: string): string => `Next:
@@ -188,12 +188,8 @@ function tokenWarning({ apiTokens = [] }: Backup['tables']): string {
 
 function readBackup(file: string): Backup {
   const text = readDocument(file);
-  let backup: Partial<Backup> | null;
-  try {
-    backup = JSON.parse(blankJsonComments(text)) as Partial<Backup> | null;
-  } catch (error) {
-    throw new CliError(EXIT.usage, `cannot read ${file}: ${errorText(error)}`);
-  }
+  const parse = () => JSON.parse(blankJsonComments(text)) as Partial<Backup> | null;
+  const backup = attempting(EXIT.usage, `cannot read ${file}`, parse);
   if (backup?.kind !== 'flotilla-backup') {
     throw new CliError(EXIT.usage, `${file} is not a Flotilla backup`);
   }

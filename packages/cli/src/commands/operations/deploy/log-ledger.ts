@@ -1,7 +1,7 @@
 /** The ledger in the cluster's log. It also reads and removes what an older version has left in leases. */
 import { randomUUID } from 'node:crypto';
 import type { BackendRelease, BackendUsage } from '@flotilla/shared';
-import { type ApiClient, ApiError } from '../../../client/index.ts';
+import { type ApiClient, nullIfUnsupported } from '../../../client/index.ts';
 import { FAILOVER } from '../../../limits.ts';
 import { backendParams } from '../../configuration/config.ts';
 import { LeaseLedger } from './lease-ledger.ts';
@@ -12,13 +12,6 @@ const REASON_MAX_CHARS = 500;
 /** Older nodes lack these routes. */
 const NEWER_NODE = { ...FAILOVER, skipsNotFound: true } as const;
 
-/** Returns null if the node is too old for the request, or the cluster's feature level is too low. */
-export const unlessTooOld = <T>(request: Promise<T>): Promise<T | null> =>
-  request.catch((error: unknown) => {
-    if (error instanceof ApiError && ['NOT_FOUND', 'CONFLICT'].includes(error.code)) return null;
-    throw error;
-  });
-
 const shortReason = (text: string): string => text.slice(0, REASON_MAX_CHARS).toWellFormed();
 
 /** Records the start of a deployment, and returns its ledger. */
@@ -27,13 +20,13 @@ export async function openLedger(
   body: { pool: string; pools: readonly string[]; lock: { name: string; token: number } },
 ): Promise<Ledger> {
   const call = { body, idempotencyKey: randomUUID(), ...NEWER_NODE };
-  const started = await unlessTooOld(client.call('POST /v1/deployments', call));
+  const started = await client.call('POST /v1/deployments', call).catch(nullIfUnsupported);
   return started === null ? new LeaseLedger(client) : new LogLedger(client, started.body.id);
 }
 
 export async function readReleases(client: ApiClient, pool: string): Promise<readonly BackendRelease[]> {
   const call = { params: { name: pool }, ...NEWER_NODE };
-  return (await unlessTooOld(client.get('GET /v1/pools/:name/releases', call)))?.items ?? [];
+  return (await client.get('GET /v1/pools/:name/releases', call).catch(nullIfUnsupported))?.items ?? [];
 }
 
 export class LogLedger implements Ledger {
@@ -72,7 +65,7 @@ export class LogLedger implements Ledger {
   }
 
   async endHold(target: string): Promise<void> {
-    await unlessTooOld(this.#write(target, { hold: null }));
+    await this.#write(target, { hold: null }).catch(nullIfUnsupported);
     await this.#leases.endHold(target);
   }
 

@@ -1,11 +1,12 @@
 /** `flotilla deploy --status` and `--forget`: shows the recent deployments of a pool, and ends their problem. */
 import { type BackendRelease, type Deployment, EXIT, oneLine } from '@flotilla/shared';
 import { CliError } from '../../../cli-error.ts';
+import { nullIfUnsupported } from '../../../client/index.ts';
 import type { ApiContext } from '../../../command-base/index.ts';
 import { FLOTILLA } from '../../../invocation.ts';
 import { backendName, type Column, localTime, remark, renderList, show, showDone } from '../../../output/index.ts';
 import { LeaseLedger } from './lease-ledger.ts';
-import { readReleases, unlessTooOld } from './log-ledger.ts';
+import { readReleases } from './log-ledger.ts';
 
 const COLUMNS: readonly Column<Deployment>[] = [
   { title: 'started', get: ({ startedAt }) => localTime(startedAt) },
@@ -18,7 +19,7 @@ const COLUMNS: readonly Column<Deployment>[] = [
 ];
 
 export async function showStatus({ client, format }: ApiContext, pool: string): Promise<void> {
-  const value = await unlessTooOld(client.get('GET /v1/deployments', { query: { pool } }));
+  const value = await client.get('GET /v1/deployments', { query: { pool } }).catch(nullIfUnsupported);
   if (value === null) throw new CliError(EXIT.unavailable, "this node's version keeps no record of deployments");
   show(renderList(format, { value, rows: value.items, columns: COLUMNS }));
   if (format !== 'table') return;

@@ -1,9 +1,10 @@
 /** Takes one server out of all its pools, follows it through discovery, and gives each backend its state back. */
 import type { BackendState, BackendUsage } from '@flotilla/shared';
+import { nullOn } from '../../../client/index.ts';
 import { DRAIN_POLL_MS } from '../../../limits.ts';
 import { pages } from '../../../releases/index.ts';
 import { Deadline, poll } from '../../../wait.ts';
-import { type BackendControl, isNotFound } from '../backend-state.ts';
+import type { BackendControl } from '../backend-state.ts';
 import { type DeployContext, settleAll } from './context.ts';
 import type { Inventory } from './inventory.ts';
 import { LeaseLedger, MARKER_TTL_MS } from './lease-ledger.ts';
@@ -38,11 +39,7 @@ export interface TurnContext extends DeployContext {
 }
 
 /** Discovery may remove a backend at any time. */
-export const unlessGone = <T>(request: Promise<T>): Promise<T | null> =>
-  request.catch((error: unknown) => {
-    if (isNotFound(error)) return null;
-    throw error;
-  });
+export const unlessGone = <T>(request: Promise<T>): Promise<T | null> => request.catch(nullOn('NOT_FOUND'));
 
 /** Waits for a limited time until the nodes use those of these backends that are enabled. */
 export async function awaitReturn(control: BackendControl, targets: readonly string[]): Promise<void> {
