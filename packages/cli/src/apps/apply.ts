@@ -9,16 +9,15 @@ import {
   awaitVerdict,
   confirmedApps,
   followGuard,
-  type GuardOptions,
   guardQuery,
+  isKept,
   isRejected,
   remarkAffected,
   whenWritten,
 } from '../guards/index.ts';
 import { renderDiff } from '../output/diff.ts';
-import { colors, remark, renderValue, show, showDone } from '../output/index.ts';
+import { printerOf, remark, renderValue, show, showDone, warn } from '../output/index.ts';
 import {
-  type DecisionOptions,
   decisionQuery,
   describeDecisions,
   openDecisions,
@@ -27,32 +26,20 @@ import {
   rejectOpenDecisions,
 } from './decisions.ts';
 import { AppInput } from './input.ts';
+import type { ApplyOptions } from './options.ts';
 import { awaitCertificates, reportHosts } from './serving.ts';
 import { dryRunApps } from './requests.ts';
-
-export interface AppApplyOptions extends GuardOptions, DecisionOptions {
-  readonly expandEnv?: boolean;
-  readonly commit?: string;
-  readonly yes?: boolean;
-  readonly dryRun?: boolean;
-  readonly exact?: boolean;
-  readonly force?: boolean;
-  readonly strict?: boolean;
-  readonly timeout: number;
-  readonly wait: string;
-}
 
 /** One run of `apply`. */
 interface Run {
   readonly context: ApiContext;
   readonly input: AppInput;
-  readonly options: AppApplyOptions;
+  readonly options: ApplyOptions;
   /** The query parameters of all its writes. */
   readonly query: string;
-  readonly print: (text: string) => void;
 }
 
-function readInput(files: ConfigFiles, options: Partial<AppApplyOptions>): AppInput {
+function readInput(files: ConfigFiles, options: Partial<ApplyOptions>): AppInput {
   const input = new AppInput(files, options.expandEnv);
   const option = options.merge ? '--merge' : options.commit === undefined ? null : '--commit';
   if (input.cluster !== null && option !== null)
@@ -68,15 +55,11 @@ function readInput(files: ConfigFiles, options: Partial<AppApplyOptions>): AppIn
 }
 
 /** The parameters that a write shares with its dry run. */
-function contentQuery({ cluster }: AppInput, { force, exact }: Partial<AppApplyOptions>): string {
+function contentQuery({ cluster }: AppInput, { force, exact }: Partial<ApplyOptions>): string {
   return joinQueries({ force, exact, keep: cluster === null || exact ? undefined : 'certificates,states' });
 }
 
-async function preview(
-  client: ApiClient,
-  input: AppInput,
-  options: Partial<AppApplyOptions>,
-): Promise<AppDryRunResponse> {
+async function preview(client: ApiClient, input: AppInput, options: Partial<ApplyOptions>): Promise<AppDryRunResponse> {
   const query = joinQueries(contentQuery(input, options), decisionQuery(options), { changeApps: options.changeApps });
   const body = await input.withLocations(dryRunApps(client, await input.body(), query));
   // Other apps always stay, so they are no difference between the files and the cluster.
@@ -108,31 +91,28 @@ function summaryOf(revision: number, apps: readonly AppOutcome[]): string {
   return [`revision ${revision}`, parts.join('; ')].filter((part) => part !== '').join(': ');
 }
 
-export async function applyApps(files: ConfigFiles, options: AppApplyOptions, command: Command): Promise<void> {
+export async function applyApps(files: ConfigFiles, options: ApplyOptions, command: Command): Promise<void> {
   const context = apiContext(command);
   const { client, format } = context;
   const input = readInput(files, options);
   const query = joinQueries({ wait: options.wait }, await guardQuery(client, { ...options, changeApps: undefined }));
-  // Keep stdout clean for JSON and YAML. A user who is prompted still sees the changes on stderr.
-  const print = format === 'table' ? show : remark;
   const planned = await preview(client, input, options);
   if (options.strict === true) rejectWarnings(input.warnings);
   const open = openDecisions(planned.apps, options);
   const isOpen = Object.keys(open).length > 0;
   const text = describe(planned);
-  if (text !== '' && (format === 'table' || options.yes !== true || isOpen)) print(text);
+  if (text !== '' && (format === 'table' || options.yes !== true || isOpen)) printerOf(format)(text);
   remarkAffected(planned);
   rejectConflicts(planned.apps, options);
   const isNeeded = changesAnything(planned);
   if (options.dryRun === true) return showDone(format, isNeeded ? 'nothing was changed' : 'no changes', planned);
-  const run = { context, input, options, query, print };
+  const run = { context, input, options, query };
   if (!isNeeded) {
     if (format === 'table') show('no changes');
     return finish(run, planned, planned);
   }
   if (options.yes === true || !process.stdin.isTTY) rejectOpenDecisions(planned.apps, open);
-  if (options.yes !== true && !(await confirm(questionFor('Apply these changes', open))))
-    throw new CliError(EXIT.failure, 'nothing was changed');
+  if (options.yes !== true) await confirm(questionFor('Apply these changes', open));
   // The preconditions ensure that exactly the previewed changes are applied. Apps do not depend on the revision.
   const writing = client.call('POST /v1/apps', {
     query: joinQueries(
@@ -155,8 +135,6 @@ export async function applyApps(files: ConfigFiles, options: AppApplyOptions, co
 
 type Result = Pick<AppDryRunResponse, 'revision' | 'apps' | 'diff'> & { readonly changed?: boolean };
 
-const isKept = (guard: Guard | null): boolean => guard === null || (guard.endedAt !== null && !isRejected(guard));
-
 /** An earlier run may have made the change, so its guard counts. The guards of other apps must not. Returns the worst. */
 async function joinOwnGuards({ context, options }: Run, { revision, apps }: Result): Promise<Guard | null> {
   const { client } = context;
@@ -175,7 +153,7 @@ async function joinOwnGuards({ context, options }: Run, { revision, apps }: Resu
 
 /** Waits for the guard, the certificates and the backends, and reports what clients get. */
 async function finish(run: Run, first: Result, { diff, kept }: AppDryRunResponse): Promise<void> {
-  const { context, input, options, print } = run;
+  const { context, input, options } = run;
   const { client, format } = context;
   let result = first;
   const isWhole = kept.length === 0 && result.apps.every(({ edits }) => edits.length === 0);
@@ -186,7 +164,7 @@ async function finish(run: Run, first: Result, { diff, kept }: AppDryRunResponse
   };
   const warnOfRedirects = (): void => {
     for (const host of result.apps.flatMap(({ deferredRedirects }) => deferredRedirects))
-      remark(colors.yellow(`warning: HTTP still serves ${host}; once it has a certificate, repeat this command`));
+      warn(`HTTP still serves ${host}; once it has a certificate, repeat this command`);
   };
   const stop = (): void => {
     if (!isRejected(guard)) warnOfRedirects();
@@ -194,7 +172,7 @@ async function finish(run: Run, first: Result, { diff, kept }: AppDryRunResponse
   };
   // Waiting would use up the time for a confirmation, and a redirect would outlast an undo of its target.
   if (options.wait === 'commit' || !isKept(guard)) return stop();
-  const waiting = { timeoutMs: options.timeout, print, printsReasons: format === 'table' };
+  const waiting = { timeoutMs: options.timeout, print: printerOf(format), printsReasons: format === 'table' };
   const orders = await awaitCertificates(client, input.apps, result.apps, waiting);
   const isIssued = (host: string): boolean => !orders.hosts.has(host);
   const ready = result.apps.filter(
@@ -223,7 +201,7 @@ async function finish(run: Run, first: Result, { diff, kept }: AppDryRunResponse
 }
 
 /** Applies the apps again, now that they have their certificates. Returns null if it is too late for that. */
-async function applyIssued({ context, input, options, query, print }: Run, ready: AppOutcome[], revision: number) {
+async function applyIssued({ context, input, options, query }: Run, ready: AppOutcome[], revision: number) {
   const { client } = context;
   const body = { apps: input.apps.filter(({ app }) => ready.some(({ name }) => name === app)) };
   // What others have changed during the wait must stay: their edits, and newer versions of these apps.
@@ -238,13 +216,13 @@ async function applyIssued({ context, input, options, query, print }: Run, ready
   });
   const written = await whenWritten(client, writing, planned.revision);
   const hasRedirects = ready.some(({ deferredRedirects }) => deferredRedirects.length > 0);
-  print(
+  printerOf(context.format)(
     `revision ${written.revision}: ${hasRedirects ? 'HTTP redirects to HTTPS' : 'the previous certificate is removed'}`,
   );
   return { apps: planned.apps, ...written };
 }
 
-export async function diffApps(files: ConfigFiles, options: Partial<AppApplyOptions>, command: Command): Promise<void> {
+export async function diffApps(files: ConfigFiles, options: Partial<ApplyOptions>, command: Command): Promise<void> {
   const { client, format } = apiContext(command);
   const body = await preview(client, readInput(files, options), {});
   remarkAffected(body);

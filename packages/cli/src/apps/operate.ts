@@ -9,7 +9,6 @@ import { CERTIFICATE_WAIT_MS } from '../limits.ts';
 import { renderDiff } from '../output/diff.ts';
 import { remark, remarkWarnings, show, showDone } from '../output/index.ts';
 import {
-  type DecisionOptions,
   decisionQuery,
   describeDecisions,
   openDecisions,
@@ -18,6 +17,7 @@ import {
   rejectOpenDecisions,
 } from './decisions.ts';
 import { findAppName } from './find.ts';
+import type { RollbackOptions } from './options.ts';
 import { needingApps } from './requests.ts';
 import { awaitCertificates } from './serving.ts';
 
@@ -40,18 +40,12 @@ export async function deleteApp(
   await showWritten(context, `revision ${written.revision}: deleted app ${name}`, written, options);
 }
 
-export interface AppRollbackOptions extends GuardOptions, DecisionOptions {
-  readonly yes?: boolean;
-  readonly dryRun?: boolean;
-  readonly exact?: boolean;
-}
-
 /** Without a revision, it undoes the latest shift, or else restores the version before the current one. */
 export async function rollBackApp(
   context: ApiContext,
   target: string,
   revision: number | undefined,
-  given: AppRollbackOptions,
+  given: RollbackOptions,
 ): Promise<void> {
   const { client, format } = context;
   const name = await findAppName(client, target);
@@ -77,8 +71,7 @@ export async function rollBackApp(
   const { restores, returnsTo } = planned;
   const version = `app ${name} ${returnsTo === undefined ? `as of revision ${restores}` : `with pool ${returnsTo}, as before its shift`}`;
   if (options.yes === true || !process.stdin.isTTY) rejectOpenDecisions(planned.apps, open);
-  else if (text !== '' && !(await confirm(questionFor(`Restore ${version}`, open))))
-    throw new CliError(EXIT.failure, 'nothing was changed');
+  else if (text !== '') await confirm(questionFor(`Restore ${version}`, open));
   const query = joinQueries(
     { exact, wait, ifVersion: planned.version },
     decisionQuery({ ...options, ...open }),

@@ -1,5 +1,21 @@
 /** The options with which other commands act on apps. */
 import { Argument, Option } from 'commander';
+import type { GuardOptions } from '../guards/index.ts';
+import type { DecisionOptions } from './decisions.ts';
+
+export interface RollbackOptions extends GuardOptions, DecisionOptions {
+  readonly yes?: boolean;
+  readonly dryRun?: boolean;
+  readonly exact?: boolean;
+}
+
+export interface ApplyOptions extends RollbackOptions {
+  readonly expandEnv?: boolean;
+  readonly commit?: string;
+  readonly force?: boolean;
+  readonly strict?: boolean;
+  readonly timeout: number;
+}
 
 export const APP_NAME = /^[a-z0-9][a-z0-9-]*$/;
 

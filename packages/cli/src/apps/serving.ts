@@ -13,7 +13,7 @@ import { type ApiContext, showAddresses } from '../command-base/index.ts';
 import { backendLine, readBackends, waitForCertificate } from '../expose/reports.ts';
 import { FLOTILLA } from '../invocation.ts';
 import { backendDoubts, reportOutcome } from '../outcome/index.ts';
-import { isInService, remark, show } from '../output/index.ts';
+import { isInService, printerOf, show } from '../output/index.ts';
 import { Deadline } from '../wait.ts';
 
 interface Orders {
@@ -81,7 +81,7 @@ export async function reportHosts(
 ): Promise<HostReport> {
   const { client, format } = context;
   await showAddresses(context);
-  const print = format === 'table' ? show : remark;
+  const print = printerOf(format);
   const names = new Set(outcomes.map(({ name }) => name));
   const apps = (await client.get('GET /v1/apps')).items.filter(({ name }) => names.has(name));
   const pools = new Set(apps.flatMap((app) => app.pools));
@@ -93,9 +93,9 @@ export async function reportHosts(
     concerns: (pool) => isWholeCluster || pools.has(pool),
     appOf: (pool) => apps.find((app) => !created.has(app.name) && app.pools.includes(pool))?.name,
   });
-  for (const state of await readBackends(client))
-    if (pools.has(state.pool) && state.verdict === 'down') print(backendLine(`${state.pool}/${state.id}`, state));
-  const { items: health } = await client.get('GET /v1/health', { query: LOCAL_READ });
+  const health = await readBackends(client);
+  for (const state of health)
+    if (pools.has(state.pool) && state.verdict === 'down') print(backendLine(`${state.pool}/${state.backend}`, state));
   const working = new Set(health.filter((item) => item.verdict === 'up' && isInService(item)).map(({ pool }) => pool));
   const doubts = await backendDoubts(client, pools);
   const faults = await listenerFaults(client, apps, revision);

@@ -61,21 +61,16 @@ async function serve(
   response: ServerResponse,
 ): Promise<void> {
   const url = request.url ?? '/';
-  if (path === '/ready' && request.method === 'GET') return sendReady(state, response);
-  if (state.isBroken) return sendError(state, response);
+  if (path === '/ready' && request.method === 'GET')
+    return sendJson(response, state.failing ? 503 : 200, { backend: state.id, ready: !state.failing });
+  if (state.isBroken) return sendJson(response, 500, { backend: state.id, error: 'broken until POST /recover' });
   if (path === '/bytes') return sendBytes(response, numberParameter(url, 'n', SAMPLE_BYTES_MAX));
   if (path === '/slow') await sleep(numberParameter(url, 'ms', SAMPLE_WAIT_MAX_MS));
   return sendEcho(state, request, response);
 }
 
-function sendError(state: SampleState, response: ServerResponse): void {
-  const body = JSON.stringify({ backend: state.id, error: 'broken until POST /recover' });
-  response.writeHead(500, { 'content-type': 'application/json' }).end(body);
-}
-
-function sendReady(state: SampleState, response: ServerResponse): void {
-  const body = JSON.stringify({ backend: state.id, ready: !state.failing });
-  response.writeHead(state.failing ? 503 : 200, { 'content-type': 'application/json' }).end(body);
+function sendJson(response: ServerResponse, status: number, body: object): void {
+  response.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify(body));
 }
 
 function numberParameter(url: string, name: string, max: number): number {

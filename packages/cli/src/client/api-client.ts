@@ -12,9 +12,9 @@ import {
   RETRY_PAUSE_MS,
   VERIFY_TIMEOUT_MS,
 } from '../limits.ts';
-import { Deadline, poll } from '../wait.ts';
+import { Deadline, waitFor } from '../wait.ts';
 import { type EndpointArgs, type Query, resolveEndpoint, withQuery } from './endpoint.ts';
-import { ApiError, UnknownOutcomeError, UnreachableError } from './errors.ts';
+import { ApiError, hasErrorCode, UnknownOutcomeError, UnreachableError } from './errors.ts';
 import { exchange, ExchangeError, type ExchangeRequest, open } from './exchange.ts';
 import { isApiError, isNode, parseResponse } from './response-body.ts';
 import { parseEvents, type ServerEvent } from './server-events.ts';
@@ -49,6 +49,8 @@ interface ApiCall extends CallOptions {
   readonly method?: string;
   readonly path: string;
 }
+
+type Reply = { readonly response: HttpResponse; readonly server: URL };
 
 export type ReadEndpoint = Extract<Endpoint, `GET ${string}`>;
 type DryRunOf<E extends Endpoint> = Extract<ApiResponse<E>, { dryRun: true }>;
@@ -141,29 +143,27 @@ export class ApiClient {
 
   /** Tries each server once, without retries. For callers that poll anyway. */
   async once<E extends ReadEndpoint>(endpoint: E, ...[options]: EndpointArgs<E, CallOptions>): Promise<ApiResponse<E>> {
-    const outcome = await this.#tryServers({ ...options, ...resolveEndpoint(endpoint, options?.params) });
-    if ('failure' in outcome) throw outcome.failure;
-    return toResult<ApiResponse<E>>(outcome.response, outcome.server).body;
+    return toResult<ApiResponse<E>>(
+      await this.#tryServers({ ...options, ...resolveEndpoint(endpoint, options?.params) }),
+    ).body;
   }
 
   /** Fetches a plain text response. Tries each server once. */
   async text(path: string): Promise<string> {
-    const outcome = await this.#tryServers({ path });
-    if ('failure' in outcome) throw outcome.failure;
-    if (outcome.response.status !== 200) throw new ApiError(outcome.response.status, outcome.response.text);
-    return outcome.response.text;
+    const { response } = await this.#tryServers({ path });
+    if (response.status !== 200) throw new ApiError(response.status, response.text);
+    return response.text;
   }
 
   async #send<T>(call: ApiCall): Promise<ApiResult<T>> {
     const { retryForMs = RETRY_FOR_DEFAULT_MS } = this.#options;
-    const outcome = await poll(() => this.#tryServers(call), {
-      until: (result) => 'response' in result,
+    const reply = await waitFor(() => this.#tryServers(call), {
+      retries: (error) => error instanceof UnreachableError || hasErrorCode(error, 503, 504),
       everyMs: RETRY_PAUSE_MS,
       // No attempt may start after the time for retries.
       deadline: new Deadline(Math.min(retryForMs, call.retryForMs ?? Infinity) - RETRY_PAUSE_MS),
     });
-    if ('failure' in outcome) throw outcome.failure;
-    return toResult<T>(outcome.response, outcome.server);
+    return toResult<T>(reply);
   }
 
   /**
@@ -201,10 +201,10 @@ export class ApiClient {
     throw apiError ?? new UnreachableError(errors);
   }
 
-  /** Tries the servers in order until one returns a definite response. */
-  async #tryServers(call: ApiCall): Promise<{ response: HttpResponse; server: URL } | { failure: Error }> {
+  /** Tries the servers in order until one returns a definite response. Throws if none does. */
+  async #tryServers(call: ApiCall): Promise<Reply> {
     const errors: string[] = [];
-    let notFound: { response: HttpResponse; server: URL } | null = null;
+    let notFound: Reply | null = null;
     const isRepeatable = call.repeatAfterMs !== undefined;
     let apiError: ApiError | null = null;
     for (const server of this.#servers) {
@@ -240,7 +240,7 @@ export class ApiClient {
       }
     }
     if (notFound !== null && apiError === null) return notFound;
-    return { failure: apiError ?? new UnreachableError(errors) };
+    throw apiError ?? new UnreachableError(errors);
   }
 
   /**
@@ -308,7 +308,7 @@ function isRetryable({ method = 'GET', repeatAfterMs }: ApiCall, { status, text 
   return status === 503 && (method === 'GET' || isApiError(text));
 }
 
-function toResult<T>(response: HttpResponse, server: URL): ApiResult<T> {
+function toResult<T>({ response, server }: Reply): ApiResult<T> {
   if (response.status < 200 || response.status > 299) throw new ApiError(response.status, response.text);
   const { etag, 'x-flotilla-stale-ms': stale } = response.headers;
   return {

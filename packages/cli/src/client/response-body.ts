@@ -7,23 +7,20 @@ import type { ApiResponse, ErrorResponse } from '@flotilla/shared';
  */
 export const parseResponse = <T>(text: string): T => JSON.parse(text) as T;
 
-/** Returns true if the text is a node's response to `GET /live`. */
-export function isNode(text: string): boolean {
+function parseIfJson<T>(text: string): Partial<T> | null {
   try {
-    return parseResponse<Partial<ApiResponse<'GET /live'>> | null>(text)?.live === true;
+    return parseResponse(text);
   } catch {
-    return false;
+    return null;
   }
 }
+
+/** Returns true if the text is a node's response to `GET /live`. */
+export const isNode = (text: string): boolean => parseIfJson<ApiResponse<'GET /live'>>(text)?.live === true;
 
 /** Whether the API itself sent the error. The errors of a proxy may also have a code, but they have no retry advice. */
 export const isApiError = (text: string): boolean => parseError(text).retry !== undefined;
 
 /** Any field may be missing, because the text can come from a server that is not a node. */
-export function parseError(text: string): Partial<ErrorResponse['error']> {
-  try {
-    return parseResponse<Partial<ErrorResponse> | null>(text)?.error ?? {};
-  } catch {
-    return {};
-  }
-}
+export const parseError = (text: string): Partial<ErrorResponse['error']> =>
+  parseIfJson<ErrorResponse>(text)?.error ?? {};

@@ -9,7 +9,7 @@ import { writeError } from '../output/index.ts';
 /** Prompts only on a terminal, so that existing scripts keep working. Throws if the user declines. */
 export async function confirmOnTerminal(question: string, { yes }: { readonly yes?: boolean }): Promise<void> {
   if (yes === true || !process.stdin.isTTY || !process.stderr.isTTY) return;
-  if (!(await confirm(question))) throw new CliError(EXIT.failure, 'nothing was changed');
+  await confirm(question);
 }
 
 /** Is for commands that read their data from a pipe, so it asks the controlling terminal. Without one, it asks nobody. */
@@ -17,7 +17,7 @@ export async function confirmBesidePipe(question: string): Promise<void> {
   if (process.stdin.isTTY) return confirmOnTerminal(question, {});
   const input = openTerminal();
   try {
-    if (input !== null && !(await confirm(question, input))) throw new CliError(EXIT.failure, 'nothing was changed');
+    if (input !== null) await confirm(question, input);
   } finally {
     input?.destroy();
   }
@@ -31,7 +31,8 @@ function openTerminal(): ReadStream | null {
   }
 }
 
-export async function confirm(question: string, input: ReadStream = process.stdin): Promise<boolean> {
+/** Throws if the user declines. */
+export async function confirm(question: string, input: ReadStream = process.stdin): Promise<void> {
   if (!input.isTTY) throw new CliError(EXIT.usage, 'cannot ask for confirmation without a terminal; use --yes');
   const terminal = createInterface({ input, output: process.stderr });
   // Treat Ctrl-C and Ctrl-D as "no".
@@ -43,7 +44,7 @@ export async function confirm(question: string, input: ReadStream = process.stdi
   terminal.on('close', leave).on('SIGINT', () => terminal.close());
   try {
     const answer = await Promise.race([terminal.question(`${question} [y/N] `), left]);
-    return /^y(es)?$/i.test(answer.trim());
+    if (!/^y(es)?$/i.test(answer.trim())) throw new CliError(EXIT.failure, 'nothing was changed');
   } finally {
     terminal.off('close', leave).close();
   }

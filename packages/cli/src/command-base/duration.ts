@@ -1,7 +1,7 @@
 /** Parses durations and times. For compatibility, a duration without a suffix is read in the option's original unit. */
 import { InvalidArgumentError } from 'commander';
 import { parseDurationMs } from '@flotilla/shared';
-import { colors, remark } from '../output/index.ts';
+import { warn } from '../output/index.ts';
 
 /** A bare number of milliseconds below this was probably meant as seconds. */
 const PLAUSIBLE_MIN_MS = 100;
@@ -23,8 +23,7 @@ export function duration(range: DurationRange = {}): (text: string) => number {
     if (ms === null) throw new InvalidArgumentError('must be a duration such as 500ms, 30s or 5m');
     if (ms < minMs || ms > maxMs)
       throw new InvalidArgumentError(`must be between ${withUnit(minMs)} and ${withUnit(maxMs)}`);
-    if (isBare && ms > 0 && ms < plausibleMinMs)
-      remark(colors.yellow(`warning: ${text} means ${text} ms; for seconds, write ${text}s`));
+    if (isBare && ms > 0 && ms < plausibleMinMs) warn(`${text} means ${text} ms; for seconds, write ${text}s`);
     return ms;
   };
 }

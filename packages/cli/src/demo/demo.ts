@@ -4,12 +4,12 @@
  */
 import type { ChildProcess } from 'node:child_process';
 import { chmodSync, mkdirSync, writeFileSync } from 'node:fs';
-import { get } from 'node:http';
 import { EXIT } from '@flotilla/shared';
+import { sendRequest } from '@flotilla/shared/runtime';
 import { CliError } from '../cli-error.ts';
 import { FLOTILLA } from '../invocation.ts';
 import { DEMO_POLL_MS, DEMO_READY_MS, DEMO_STOP_MS, DEMO_WATCH_MS } from '../limits.ts';
-import { colors } from '../output/index.ts';
+import { colors, show } from '../output/index.ts';
 import { Deadline, NotYet, poll, waitFor } from '../wait.ts';
 import { greeting } from './greeting.ts';
 import type { DemoPart, DemoPlan } from './plan.ts';
@@ -22,14 +22,12 @@ const EXIT_POLL_MS = 20;
 
 export class Demo {
   readonly #plan: DemoPlan;
-  readonly #print: (text: string) => void;
   readonly #children = new Map<string, ChildProcess>();
   readonly #parts: readonly DemoPart[];
   #stopping: Promise<void> | null = null;
 
-  constructor(plan: DemoPlan, print: (text: string) => void) {
+  constructor(plan: DemoPlan) {
     this.#plan = plan;
-    this.#print = print;
     this.#parts = [...plan.backends, ...plan.nodes];
   }
 
@@ -44,10 +42,10 @@ export class Demo {
       );
     }
     this.#writeFiles();
-    this.#print(`Starting three backends and three nodes; data is in ${this.#plan.data}`);
+    show(`Starting three backends and three nodes; data is in ${this.#plan.data}`);
     for (const part of this.#parts) this.#launch(part);
     await this.#untilReady(startedMs);
-    if (this.#stopping === null) this.#print(greeting(this.#plan, performance.now() - startedMs));
+    if (this.#stopping === null) show(greeting(this.#plan, performance.now() - startedMs));
   }
 
   /** Reports processes that stop or come back, until the demo is stopped. */
@@ -61,10 +59,10 @@ export class Demo {
           if (this.#stopping !== null || ready !== down.has(part.id)) return;
           if (ready) {
             down.delete(part.id);
-            this.#print(colors.green(`${part.id} is ready again`));
+            show(colors.green(`${part.id} is ready again`));
           } else if (runningPid(part) === null) {
             down.add(part.id);
-            this.#print(`${colors.yellow(`${part.id} stopped.`)} To start it again: ${colors.bold(part.startLine)}`);
+            show(`${colors.yellow(`${part.id} stopped.`)} To start it again: ${colors.bold(part.startLine)}`);
           }
         }),
       );
@@ -96,7 +94,7 @@ export class Demo {
     const child = startPart(part);
     this.#children.set(part.id, child);
     // A process that fails to spawn or loses its pipe is reported later as not ready.
-    child.on('error', (error) => this.#print(`${part.id}: ${error.message}`));
+    child.on('error', (error) => show(`${part.id}: ${error.message}`));
     child.stdin?.on('error', () => undefined);
   }
 
@@ -111,7 +109,7 @@ export class Demo {
           const child = this.#children.get(part.id);
           if (ready || child?.signalCode) waiting.delete(part);
           else if (child !== undefined && child.exitCode !== null) throw failedStart(part, child);
-          if (ready) this.#print(`  ${part.id} is ready (${((performance.now() - startedMs) / 1000).toFixed(1)} s)`);
+          if (ready) show(`  ${part.id} is ready (${((performance.now() - startedMs) / 1000).toFixed(1)} s)`);
         }),
       );
       if (waiting.size === 0 || this.#stopping !== null) return null;
@@ -166,13 +164,9 @@ function failedStart(part: DemoPart, child: ChildProcess): CliError {
 }
 
 /** Avoids `fetch`, which needs more CPU time while the nodes are starting. */
-function isReady(part: DemoPart): Promise<boolean> {
-  return new Promise((resolve) => {
-    const request = get(part.readyUrl, { agent: false, signal: AbortSignal.timeout(1_000) }, (response) => {
-      // A backend counts as running even after POST /fail.
-      resolve(part.kind === 'backend' || response.statusCode === 200);
-      response.resume();
-    });
-    request.on('error', () => resolve(false));
-  });
+async function isReady({ kind, readyUrl }: DemoPart): Promise<boolean> {
+  const request = { method: 'GET', agent: false, signal: AbortSignal.timeout(1_000) } as const;
+  const response = await sendRequest(readyUrl, request).catch(() => null);
+  // A backend counts as running even after POST /fail.
+  return response !== null && (kind === 'backend' || response.status === 200);
 }

@@ -25,7 +25,7 @@ export function registerDemo(program: Command): void {
 async function runDemo(options: { dataDir?: string; portOffset: number }): Promise<void> {
   const [{ Demo }, { planDemo }] = await Promise.all([import('./demo.ts'), import('./plan.ts')]);
   const data = options.dataDir === undefined ? join(HERE, '.flotilla') : resolve(options.dataDir);
-  const demo = new Demo(planDemo(data, options.portOffset), show);
+  const demo = new Demo(planDemo(data, options.portOffset));
   const onSignal = (): void => {
     show('\nstopping …');
     void demo.stop();

@@ -38,7 +38,7 @@ export function runningPid(part: DemoPart): number | null {
 }
 
 /** Checks the command line, because a stale pid file may name an unrelated process. */
-export function isPartRunning(pid: number, part: DemoPart): boolean {
+function isPartRunning(pid: number, part: DemoPart): boolean {
   const command = commandLine(pid);
   return command.includes(basename(MAIN)) && part.args.every((arg) => command.includes(basename(arg)));
 }
@@ -53,13 +53,11 @@ function commandLine(pid: number): string {
   }
 }
 
-/** Returns false if the signal could not be sent. */
-export function sendSignal(pid: number, signal: NodeJS.Signals): boolean {
+export function sendSignal(pid: number, signal: NodeJS.Signals): void {
   try {
     process.kill(pid, signal);
-    return true;
   } catch {
-    return false;
+    // The process has exited already.
   }
 }
 

@@ -28,19 +28,12 @@ export interface CheckResult {
   readonly problemId?: string;
 }
 
-export interface Findings {
-  readonly ok: (message: string) => CheckResult;
-  readonly skipped: (message: string) => CheckResult;
-  readonly warning: (message: string, fix: string) => CheckResult;
-  readonly failure: (message: string, fix: string) => CheckResult;
-}
-
-export function findings(check: CheckName, node: string | null = null): Findings {
+export function findings(check: CheckName, node: string | null = null) {
   return {
-    ok: (message) => ({ check, node, status: 'ok', message, fix: null }),
-    skipped: (message) => ({ check, node, status: 'skipped', message, fix: null }),
-    warning: (message, fix) => ({ check, node, status: 'warning', message, fix }),
-    failure: (message, fix) => ({ check, node, status: 'failure', message, fix }),
+    ok: (message: string): CheckResult => ({ check, node, status: 'ok', message, fix: null }),
+    skipped: (message: string): CheckResult => ({ check, node, status: 'skipped', message, fix: null }),
+    warning: (message: string, fix: string): CheckResult => ({ check, node, status: 'warning', message, fix }),
+    failure: (message: string, fix: string): CheckResult => ({ check, node, status: 'failure', message, fix }),
   };
 }
 

@@ -7,12 +7,12 @@ import { CliError } from '../cli-error.ts';
 import { type ApiClient, ApiError, LOCAL_READ } from '../client/index.ts';
 import { type ApiContext, confirmOnTerminal } from '../command-base/index.ts';
 import { readText } from '../files.ts';
-import { awaitVerdict, type GuardOptions, guardQuery, isRejected } from '../guards/index.ts';
+import { awaitVerdict, type GuardOptions, guardQuery, isKept, isRejected } from '../guards/index.ts';
 import { FLOTILLA } from '../invocation.ts';
 import { FIRST_CHECKS_POLL_MS } from '../limits.ts';
 import { backendDoubts, reportOutcome } from '../outcome/index.ts';
 import { renderDiff } from '../output/diff.ts';
-import { colors, remark, show, showDone } from '../output/index.ts';
+import { printerOf, showDone, warn } from '../output/index.ts';
 import { Deadline, poll } from '../wait.ts';
 import { checkApps } from './app-hosts.ts';
 import { backendLine, readBackends } from './backend-health.ts';
@@ -43,8 +43,6 @@ export interface ExposeOptions
 
 type Print = (text: string) => void;
 
-const warn = (text: string): void => remark(colors.yellow(oneLine(`warning: ${text}`)));
-
 export async function runExpose(context: ApiContext, host: string, options: ExposeOptions): Promise<void> {
   const { client, format } = context;
   let site = siteOf(host, options);
@@ -52,11 +50,11 @@ export async function runExpose(context: ApiContext, host: string, options: Expo
   const { items: members } = await client.get('GET /v1/members', { query: LOCAL_READ });
   site = { ...site, hasCheckHeaders: members.every(({ featureLevel }) => featureLevel >= LEVEL_OF.checkHeaders) };
   const guarding = await guardQuery(client, options);
-  // Keep standard output clean for JSON and YAML.
-  const print = format === 'table' ? show : remark;
+  const print = printerOf(format);
   const review = async ({ warnings }: Pick<SiteEdit, 'warnings'>, preview: DryRunResponse): Promise<boolean> => {
     print(renderDiff(preview.diff));
-    for (const text of [...warnings, ...preview.warnings.map(({ path, message }) => `${path}: ${message}`)]) warn(text);
+    for (const text of [...warnings, ...preview.warnings.map(({ path, message }) => `${path}: ${message}`)])
+      warn(oneLine(text));
     if (options.dryRun === true) return false;
     if (preview.diff.impact.backendsRemoved.length > 0)
       await confirmOnTerminal('Remove the backends that --to does not list?', options);
@@ -81,7 +79,7 @@ export async function runExpose(context: ApiContext, host: string, options: Expo
     review,
     guarding,
   ).catch(withOwnHint);
-  for (const text of unusedOptions(options.typed, host, edit)) warn(text);
+  for (const text of unusedOptions(options.typed, host, edit)) warn(oneLine(text));
   const { pool, certificate } = edit;
   const url = siteUrl(node, host, edit);
   const result = {
@@ -156,8 +154,6 @@ function obstacleOf(url: string, { node, edit, hasBackend, awaitsCertificate }: 
     : `${url} is configured, but none of its backends has passed a health check and is in service`;
 }
 
-const isKept = (guard: Guard): boolean => guard.endedAt !== null && !isRejected(guard);
-
 function siteOf(host: string, options: ExposeOptions): Site {
   const { acmeCa, acmeEmail, acmeDirectory, ...rest } = options;
   // An empty environment variable counts as unset.
@@ -209,7 +205,7 @@ async function reportBackends(
   });
   const backends = document.pools.find(({ name }) => name === pool)?.backends ?? [];
   for (const state of states)
-    print(backendLine(backends.find(({ id }) => id === state.id)?.address ?? state.id, state));
+    print(backendLine(backends.find(({ id }) => id === state.backend)?.address ?? state.backend, state));
   if (problems.length > 0 && !states.some(({ verdict }) => verdict === 'up'))
     await failIfBroken(client, edit, host, revision);
   return problems;

@@ -9,7 +9,7 @@ import { CliError } from '../cli-error.ts';
 import { API_PORT, ApiClient, parseServers } from '../client/index.ts';
 import { SECRET_MODE, writeAtomically } from '../files.ts';
 import { FLOTILLA, HERE } from '../invocation.ts';
-import { colors, remark, show } from '../output/index.ts';
+import { colors, show, warn } from '../output/index.ts';
 import { probePort } from '../port-probe.ts';
 import { report } from '../report.ts';
 import { NotYet, waitFor } from '../wait.ts';
@@ -99,7 +99,7 @@ async function configure(client: ApiClient, settings: NodeSettings, port: number
     // After an undo, the stored arguments would no longer describe the configuration.
     'guardMs=0',
   );
-  for (const text of edit.warnings) remark(colors.yellow(`warning: ${text}`));
+  for (const text of edit.warnings) warn(text);
   writeAtomically(file, wanted, SECRET_MODE);
   return isNew || !isWritten ? '' : 'The stored configuration was updated with the new arguments. Other edits remain.';
 }
@@ -135,7 +135,7 @@ function watchBackends(client: ApiClient): Promise<never> {
   const printed = new Map<string, string>();
   const printChanges = async (): Promise<NotYet> => {
     for (const state of await readBackends(client)) {
-      const { pool, id, verdict } = state;
+      const { pool, backend: id, verdict } = state;
       if (verdict === 'unknown' || printed.get(`${pool}/${id}`) === verdict) continue;
       const params = { pool, name: id };
       // A backend that was found through DNS is not in the configuration.

@@ -14,7 +14,7 @@ import type { ApiContext } from '../command-base/index.ts';
 import { FLOTILLA } from '../invocation.ts';
 import { HISTORY_MAX_COUNT } from '../limits.ts';
 import { type Change, reportOutcome } from '../outcome/index.ts';
-import { exitAfterOutput, type OutputFormat, remark, show, showDone, showProgress } from '../output/index.ts';
+import { exitAfterOutput, printerOf, remark, show, showDone, showProgress } from '../output/index.ts';
 import { Deadline, NotYet, waitFor } from '../wait.ts';
 import { type GuardOptions, readGuards } from './options.ts';
 import { type Affecting, remarkAffected } from './affected-apps.ts';
@@ -41,11 +41,12 @@ interface VerdictOptions extends GuardOptions {
   readonly item?: string;
 }
 
-/** Keeps standard output clean for JSON and YAML. */
-const printerOf = (format: OutputFormat) => (format === 'table' ? show : remark);
-
 /** Whether the change was undone, or should have been. */
 export const isRejected = (guard: Guard | null): boolean => guard !== null && guard.cause !== null;
+
+/** Whether a change stays: it has no guard, or its guard has ended without objection. */
+export const isKept = (guard: Guard | null): boolean =>
+  guard === null || (guard.endedAt !== null && !isRejected(guard));
 
 /** Prints the progress and the result of a guard and of those that take it over, and sets the exit code. */
 export async function followGuard(

@@ -5,15 +5,18 @@
 import { hasErrorCode, mayStop, stopText } from '../client/index.ts';
 import { ROUTES_WAIT_MS } from '../limits.ts';
 import { show } from '../output/index.ts';
-import { listObjects, patchObject } from './kubernetes.ts';
+import { patchObject } from './kubernetes.ts';
 import { eventually, Refusal } from './retry.ts';
 import {
   clientOf,
   containerOf,
   isReady,
   nodeIdOf,
+  nodesNamed,
+  ordinalOf,
   podsOf,
   type Release,
+  reportsReady,
   type StatefulSet,
   statefulSetPath,
 } from './release.ts';
@@ -36,9 +39,7 @@ export const setStrategy = (release: Release, spec: object): Promise<void> =>
  */
 export async function holdPods(release: Release): Promise<void> {
   const pods = await eventually('the pods', () => podsOf(release));
-  const counts = pods
-    .filter((pod) => containerOf(pod)?.started === true)
-    .map(({ metadata }) => Number(metadata.name.split('-').at(-1)) + 1);
+  const counts = pods.filter((pod) => containerOf(pod)?.started === true).map((pod) => ordinalOf(pod) + 1);
   await setStrategy(release, partitioned(pods.some(isReady) ? Math.max(0, ...counts) : 0));
 }
 
@@ -63,19 +64,13 @@ export async function assertMayStop(release: Release, name: string): Promise<voi
   });
 }
 
-interface KubernetesNode {
-  readonly spec: { readonly unschedulable?: boolean };
-  readonly status: { readonly conditions?: readonly { readonly type: string; readonly status: string }[] };
-}
-
 /** Returns the machines that have no ready pod because they are down or drained. */
 export async function absentMachines(release: Release): Promise<string[]> {
   const served = new Set((await podsOf(release)).filter(isReady).map(({ spec }) => spec.nodeName));
   const absent: string[] = [];
   for (const name of Object.keys(release.machines).filter((each) => !served.has(each))) {
-    const [node] = await listObjects<KubernetesNode>(`/api/v1/nodes?fieldSelector=metadata.name%3D${name}`);
-    const isUp = node?.status.conditions?.some(({ type, status }) => type === 'Ready' && status === 'True');
-    if (isUp !== true || node?.spec.unschedulable === true) absent.push(name);
+    const [node] = await nodesNamed(name);
+    if (node === undefined || !reportsReady(node) || node.spec.unschedulable === true) absent.push(name);
   }
   return absent;
 }

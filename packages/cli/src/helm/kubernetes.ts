@@ -24,15 +24,12 @@ async function request<T>(method: string, path: string, body?: object): Promise<
   const { KUBERNETES_SERVICE_HOST: host = '', KUBERNETES_SERVICE_PORT: port = '443' } = process.env;
   const read = (name: string): string => readFileSync(`${SERVICE_ACCOUNT}/${name}`, 'utf8');
   const type = method === 'PATCH' ? 'application/merge-patch+json' : 'application/json';
-  const json = body === undefined ? '' : JSON.stringify(body);
-  // Node.js does not add the length to a DELETE request.
-  const content = { 'content-type': type, 'content-length': String(Buffer.byteLength(json)) };
   const { status, text } = await sendRequest(`https://${formatHostPort({ host, port: Number(port) })}${path}`, {
     method,
     signal: AbortSignal.timeout(TIMEOUT_MS),
     tls: { ca: read('ca.crt') },
-    headers: { authorization: `Bearer ${read('token').trim()}`, ...content },
-    ...(body === undefined ? {} : { body: json }),
+    headers: { authorization: `Bearer ${read('token').trim()}`, 'content-type': type },
+    body: body === undefined ? null : JSON.stringify(body),
   });
   if (status === NOT_FOUND) return null;
   if (status >= 300) throw new CliError(EXIT.failure, `${method} ${path} failed with status ${status}: ${text}`);

@@ -27,15 +27,20 @@ import {
   installedValues,
   isManagedByHelm,
   isReady,
+  type KubernetesNode,
+  nodesNamed,
+  ordinalOf,
   type Pod,
   podPath,
   podsOf,
   type Release,
+  reportsReady,
   REVISION_LABEL,
   selectorOf,
   serversOf,
   type StatefulSet,
   statefulSetPath,
+  type Taint,
 } from './release.ts';
 import {
   assertNotCrashing,
@@ -51,21 +56,6 @@ const PREVIOUS_ANNOTATION = 'flotilla.dev/previous-nodes';
 const OLD_PODS_ANNOTATION = 'flotilla.dev/previous-pods';
 const NODE_ID_MAX_CHARS = 63;
 
-interface Taint {
-  readonly key?: string;
-  readonly value?: string;
-  readonly effect?: string;
-}
-
-interface KubernetesNode {
-  readonly metadata: Metadata;
-  readonly spec: { readonly taints?: readonly Taint[] };
-  readonly status: {
-    readonly addresses?: readonly { readonly type: string; readonly address: string }[];
-    readonly conditions?: readonly { readonly type: string; readonly status: string }[];
-  };
-}
-
 /** The same rule as `flotilla.nodeId` in the chart, which cannot name the machines of earlier values. */
 const idOf = (name: string): string => name.replaceAll('.', '-').slice(0, NODE_ID_MAX_CHARS);
 
@@ -78,7 +68,8 @@ const wantedOf = ({ addresses }: Release): Machine[] =>
 const previousIdsOf = ({ metadata }: StatefulSet): string[] | undefined =>
   metadata.annotations?.[PREVIOUS_ANNOTATION]?.split(',');
 
-function nodeFacts({ metadata, spec, status }: KubernetesNode, { tolerations }: Release): NodeFacts {
+function nodeFacts(node: KubernetesNode, { tolerations }: Release): NodeFacts {
+  const { metadata, spec, status } = node;
   const isTolerated = (taint: Taint): boolean =>
     tolerations.some(
       ({ key, effect, operator, value = '' }) =>
@@ -90,7 +81,7 @@ function nodeFacts({ metadata, spec, status }: KubernetesNode, { tolerations }: 
   return {
     name: metadata.name,
     addresses: (status.addresses ?? []).filter(({ type }) => type.endsWith('IP')).map((it) => canonical(it.address)),
-    isReady: (status.conditions ?? []).some((it) => it.type === 'Ready' && it.status === 'True'),
+    isReady: reportsReady(node),
     taints: taints.map(({ key = '' }) => key),
   };
 }
@@ -101,7 +92,7 @@ function podFacts(pod: Pod, oldUids: readonly string[]): PodFacts {
   const addresses = JSON.parse(metadata.annotations?.[ADDRESSES_ANNOTATION] ?? '{}') as Record<string, string>;
   return {
     name: metadata.name,
-    ordinal: Number(metadata.name.split('-').at(-1)),
+    ordinal: ordinalOf(pod),
     // The pods of charts up to 0.4.0 lack the annotation.
     machine: name ? { name, id: idOf(name), address: canonical(addresses[name] ?? status.hostIP ?? '') } : null,
     isReady: isReady(pod),
@@ -115,8 +106,7 @@ async function observe(release: Release, previousIds: readonly string[], oldUids
   const wanted = wantedOf(release);
   const names = new Set([...wanted.map(({ name }) => name), ...pods.flatMap(({ spec }) => spec.nodeName ?? [])]);
   // A large cluster has too many Nodes to list them twice a second.
-  const lookUp = (name: string) => listObjects<KubernetesNode>(`/api/v1/nodes?fieldSelector=metadata.name%3D${name}`);
-  const nodes = (await Promise.all([...names].map(lookUp))).flat().map((node) => nodeFacts(node, release));
+  const nodes = (await Promise.all([...names].map(nodesNamed))).flat().map((node) => nodeFacts(node, release));
   const found = await readMembers(serversOf(pods));
   const facts = pods.map((pod) => podFacts(pod, oldUids));
   const situation: Situation = { wanted, previousIds, members: found.members, pods: facts, nodes };

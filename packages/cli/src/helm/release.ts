@@ -80,6 +80,20 @@ export interface Pod {
   };
 }
 
+export type Taint = Partial<Readonly<Record<'key' | 'value' | 'effect', string>>>;
+
+export interface KubernetesNode {
+  readonly metadata: Metadata;
+  readonly spec: { readonly unschedulable?: boolean; readonly taints?: readonly Taint[] };
+  readonly status: {
+    readonly addresses?: readonly { readonly type: string; readonly address: string }[];
+    readonly conditions?: readonly Condition[];
+  };
+}
+
+export const nodesNamed = (name: string): Promise<readonly KubernetesNode[]> =>
+  listObjects(`/api/v1/nodes?fieldSelector=metadata.name%3D${name}`);
+
 export const statefulSetPath = ({ namespace, name }: Release): string =>
   `/apis/apps/v1/namespaces/${namespace}/statefulsets/${name}`;
 
@@ -113,9 +127,12 @@ export const containerOf = ({ status }: Pod) => status.containerStatuses?.find((
 
 export const nodeIdOf = ({ machines }: Release, { spec }: Pod): string => machines[spec.nodeName ?? ''] ?? '';
 
-export const isReady = ({ metadata, status }: Pod): boolean =>
-  metadata.deletionTimestamp === undefined &&
-  (status.conditions ?? []).some((condition) => condition.type === 'Ready' && condition.status === 'True');
+export const ordinalOf = ({ metadata }: Pod): number => Number(metadata.name.split('-').at(-1));
+
+export const reportsReady = ({ status: { conditions = [] } }: Pod | KubernetesNode): boolean =>
+  conditions.some(({ type, status }) => type === 'Ready' && status === 'True');
+
+export const isReady = (pod: Pod): boolean => pod.metadata.deletionTimestamp === undefined && reportsReady(pod);
 
 /** Returns the API addresses of pods. The values may name a port that they lack. */
 export const serversOf = (pods: readonly Pod[]): string[] =>

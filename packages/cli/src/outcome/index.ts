@@ -3,7 +3,7 @@ import { type BackendHealth, type ConfigDiff, errorText, EXIT, oneLine, type Poo
 import { type ApiClient, LOCAL_READ } from '../client/index.ts';
 import { FLOTILLA } from '../invocation.ts';
 import { FIRST_CHECKS_MS, FIRST_CHECKS_POLL_MS, FIRST_VERDICT_MAX_MS } from '../limits.ts';
-import { colors, describePoolsDown, isInService, remark } from '../output/index.ts';
+import { colors, describePoolsDown, isInService, remark, warn } from '../output/index.ts';
 import { poll } from '../wait.ts';
 import { routedPools, switchedPools } from './switched-pools.ts';
 
@@ -39,18 +39,18 @@ interface UnusablePools {
  */
 export async function reportOutcome(client: ApiClient, change: Change): Promise<string[]> {
   const problems: string[] = [];
-  const warn = (problem: string): void => {
+  const report = (problem: string): void => {
     problems.push(problem);
-    remark(colors.yellow(oneLine(`warning: ${problem}`)));
+    warn(oneLine(problem));
   };
   try {
     const { down, undecided } = await awaitPools(client, change);
     if (down.length === 0 && undecided.length === 0) return problems;
     for (const { pool } of undecided)
-      warn(`no backend of pool ${pool.name} has passed a health check within ${FIRST_VERDICT_MAX_MS / 1_000} s`);
+      report(`no backend of pool ${pool.name} has passed a health check within ${FIRST_VERDICT_MAX_MS / 1_000} s`);
     const describe = async (items: readonly PoolHealth[]): Promise<void> => {
       const byName = new Map(items.map(({ pool, backends }) => [pool.name, backends]));
-      for (const problem of await describePoolsDown(client, byName)) warn(problem);
+      for (const problem of await describePoolsDown(client, byName)) report(problem);
     };
     await describe(down.filter(({ backends }) => backends.length > 0));
     // Whole configurations can be large, so they are read only if something is wrong.
@@ -76,7 +76,7 @@ The change stays in effect. Repair the pool, or run: ${undo}`);
     process.exitCode ||= EXIT.failure;
   } catch (error) {
     // The change is already applied, so a failed query must not fail the command.
-    warn(`cannot check the effect of the change: ${errorText(error)}`);
+    report(`cannot check the effect of the change: ${errorText(error)}`);
   }
   return problems;
 }

@@ -4,7 +4,7 @@
  *
  * @entry It loads the schemas, which most commands do not need.
  */
-import { type ConfigChange, type ConfigImpact, isObject, oneLine } from '@flotilla/shared';
+import { type ConfigChange, type ConfigImpact, isObject, isSame, oneLine, spliceBetween } from '@flotilla/shared';
 import { certificateText } from './certificate-text.ts';
 import { fieldLines, isNamedList, isRouteList, nameOf, valueText } from './fields.ts';
 import { colors } from './terminal.ts';
@@ -90,25 +90,26 @@ function changed(path: string, before: string | undefined, after: string | undef
 
 /** Breaks a change down by field. The API reports routes and lists of unnamed items as a single change. */
 function* between(path: string, before: unknown, after: unknown): Generator<string> {
-  if (JSON.stringify(before) === JSON.stringify(after)) return;
-  if (isObject(before) && isObject(after)) {
-    for (const key of new Set([...Object.keys(before), ...Object.keys(after)]))
-      if (JSON.stringify(before[key]) !== JSON.stringify(after[key]))
-        yield* linesOf({ path: `${path}.${key}`, before: before[key], after: after[key] });
-  } else if (isRouteList(path, before) && isRouteList(path, after)) yield* betweenLists(path, before, after);
+  if (isSame(before, after)) return;
+  if (isObject(before) && isObject(after))
+    yield* betweenFields(path, new Map(Object.entries(before)), new Map(Object.entries(after)));
+  else if (isRouteList(path, before) && isRouteList(path, after)) yield* betweenLists(path, before, after);
   else if (isNamedList(before) && isNamedList(after)) yield* betweenNames(path, before, after);
   else if (isList(before) && isList(after)) yield* betweenLists(path, before, after);
   else yield changed(path, valueText(before), valueText(after));
 }
 
-function* betweenNames(path: string, before: readonly object[], after: readonly object[]): Generator<string> {
-  const [old, fresh] = [before, after].map((list) => new Map(list.map((item) => [nameOf(item) ?? '', item])));
-  if (old === undefined || fresh === undefined) return;
-  for (const name of new Set([...old.keys(), ...fresh.keys()])) {
-    const [oldItem, newItem] = [old.get(name), fresh.get(name)];
-    if (JSON.stringify(oldItem) !== JSON.stringify(newItem))
-      yield* linesOf({ path: `${path}.${name}`, before: oldItem, after: newItem });
+function* betweenFields(path: string, old: Map<string, unknown>, fresh: Map<string, unknown>): Generator<string> {
+  for (const key of new Set([...old.keys(), ...fresh.keys()])) {
+    const [before, after] = [old.get(key), fresh.get(key)];
+    if (!isSame(before, after)) yield* linesOf({ path: `${path}.${key}`, before, after });
   }
+}
+
+function* betweenNames(path: string, before: readonly object[], after: readonly object[]): Generator<string> {
+  const byName = (list: readonly object[]) => new Map(list.map((item) => [nameOf(item) ?? '', item]));
+  const [old, fresh] = [byName(before), byName(after)];
+  yield* betweenFields(path, old, fresh);
   const [oldOrder, newOrder] = [
     [...old.keys()].filter((name) => fresh.has(name)),
     [...fresh.keys()].filter((name) => old.has(name)),
@@ -124,13 +125,8 @@ const isList = (value: unknown): value is readonly object[] =>
  * match.
  */
 function* betweenLists(path: string, before: readonly object[], after: readonly object[]): Generator<string> {
-  const same = (a: object | undefined, b: object | undefined): boolean => JSON.stringify(a) === JSON.stringify(b);
-  const shorter = Math.min(before.length, after.length);
-  let first = 0;
-  while (first < shorter && same(before[first], after[first])) first++;
-  let last = 0;
-  while (last < shorter - first && same(before.at(-1 - last), after.at(-1 - last))) last++;
-  const [removed, added] = [before.slice(first, before.length - last), after.slice(first, after.length - last)];
+  const { at: first, removedCount, added } = spliceBetween(before, after);
+  const removed = before.slice(first, first + removedCount);
   const isPaired = removed.length === added.length;
   for (const [at, item] of removed.entries())
     if (isPaired) yield* between(`${path}[${first + at}]`, item, added[at]);

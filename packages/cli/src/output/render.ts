@@ -2,7 +2,7 @@
 import Table from 'cli-table3';
 import { escapeControlCharacters, oneLine } from '@flotilla/shared';
 import { yamlText } from '@flotilla/shared/yaml';
-import { colors, writeOut } from './terminal.ts';
+import { colors, remark, writeOut } from './terminal.ts';
 
 export type OutputFormat = 'table' | 'json' | 'yaml';
 export const OUTPUT_FORMATS: readonly OutputFormat[] = ['table', 'json', 'yaml'];
@@ -117,6 +117,9 @@ export function duration(ms: unknown): string {
 export function show(text: string): void {
   writeOut(`${text}\n`);
 }
+
+/** Keeps standard output clean for JSON and YAML. A user who is prompted still sees the text on standard error. */
+export const printerOf = (format: OutputFormat) => (format === 'table' ? show : remark);
 
 /** Prints the outcome of a command: `sentence` in table format, `value` in JSON or YAML. */
 export function showDone(format: OutputFormat, sentence: string, value: unknown): void {

@@ -57,6 +57,8 @@ export function remark(text: string): void {
   writeError(`${text}\n`);
 }
 
+export const warn = (text: string): void => remark(colors.yellow(`warning: ${text}`));
+
 let hasProgress = false;
 
 /** Replaces the line of progress on a terminal. Remove it with '' before any other output. */

@@ -4,7 +4,7 @@ import { CliError } from '../cli-error.ts';
 import { type ApiClient, ApiError, UnreachableError } from '../client/index.ts';
 import type { ApiContext } from '../command-base/index.ts';
 import { DRAIN_POLL_MS } from '../limits.ts';
-import { colors, duration, remark, showStep } from '../output/index.ts';
+import { duration, showStep, warn } from '../output/index.ts';
 import { Deadline, NotYet, waitFor } from '../wait.ts';
 import { type Goal, type Progress, progressOf, START } from './progress.ts';
 
@@ -27,8 +27,8 @@ const mayPass = (error: Error): boolean =>
 
 export async function follow({ client, format }: ApiContext, goal: Goal, deadlineMs: number): Promise<void> {
   const warned = new Set<string>();
-  const warn = (warning: string): void => {
-    if (!warned.has(warning)) remark(colors.yellow(`warning: ${warning}`));
+  const warnOnce = (warning: string): void => {
+    if (!warned.has(warning)) warn(warning);
     warned.add(warning);
   };
   const late = `the deadline of ${duration(deadlineMs)} has passed`;
@@ -39,7 +39,7 @@ export async function follow({ client, format }: ApiContext, goal: Goal, deadlin
     const progress = progressOf(goal, status, last?.memory ?? START, performance.now());
     const { phase, text, warnings } = progress;
     if (phase === 'failed') throw new CliError(EXIT.failure, text);
-    for (const warning of warnings) warn(warning);
+    for (const warning of warnings) warnOnce(warning);
     const site = status.sites.find(({ name }) => name === goal.site);
     const { requestsPerSecond = null, connections = null } = site ?? {};
     if (text !== last?.text)
@@ -52,7 +52,7 @@ export async function follow({ client, format }: ApiContext, goal: Goal, deadlin
     deadline: new Deadline(deadlineMs),
     retries: mayPass,
     onProgress({ error }) {
-      if (error !== undefined) warn('cannot read the state of the locations; retrying until the deadline');
+      if (error !== undefined) warnOnce('cannot read the state of the locations; retrying until the deadline');
     },
     onTimeout({ reason, error }) {
       if (error !== undefined)

@@ -1,6 +1,6 @@
 /** Reads the busiest clients and paths for `flotilla top`. The node that responds collects them from the others. */
 import { BUSIEST_MAX_COUNT } from '@flotilla/shared';
-import { type ApiClient, explainOn, hasErrorCode } from '../client/index.ts';
+import { type ApiClient, explainOn, hasErrorCode, type Query } from '../client/index.ts';
 import type { Busiest } from './busiest-screen.ts';
 
 export class BusiestSource {
@@ -30,8 +30,7 @@ export class BusiestSource {
     }
   }
 
-  #query(limit: number): string {
-    const host = this.#host === undefined ? {} : { host: this.#host };
-    return new URLSearchParams({ ...host, limit: String(Math.min(limit, BUSIEST_MAX_COUNT)) }).toString();
+  #query(limit: number): Query {
+    return { host: this.#host, limit: Math.min(limit, BUSIEST_MAX_COUNT) };
   }
 }

@@ -4,7 +4,7 @@ import { type Command, Option } from 'commander';
 import { BUSIEST_MAX_COUNT, errorText, oneLine } from '@flotilla/shared';
 import { apiCommand, apiContext, duration, numberBetween, showAddresses } from '../command-base/index.ts';
 import { examples } from '../invocation.ts';
-import { colors, type OutputFormat, remark, renderValue, sanitize, show } from '../output/index.ts';
+import { colors, type OutputFormat, remark, renderValue, sanitize, show, showDone } from '../output/index.ts';
 import { fittingRowsCount, omissions, renderClients, renderPaths } from './busiest-screen.ts';
 import { BusiestSource } from './busiest-source.ts';
 import { renderTop, SORTS, type TopSort } from './screen.ts';
@@ -90,7 +90,7 @@ async function print(sources: Sources, options: TopOptions, format: OutputFormat
     await sources.cluster.read();
     await sleep(options.every);
     const view = await readOverview(sources);
-    return show(format === 'table' ? renderTop(view, SORTS[0]) : renderValue(format, view));
+    return showDone(format, renderTop(view, SORTS[0]), view);
   }
   const busiest = await sources.busiest.read(options.limit ?? PRINTED_ROWS_COUNT[screen]);
   if (format === 'table') return show(RENDERERS[screen](busiest, options.host));

@@ -1,10 +1,9 @@
 /** `flotilla certs account`: replaces the keys of ACME accounts, or deactivates an account. */
 import { Command } from 'commander';
-import { EXIT, oneLine } from '@flotilla/shared';
-import { CliError } from '../../cli-error.ts';
+import { oneLine } from '@flotilla/shared';
 import { apiCommand, apiContext, confirm } from '../../command-base/index.ts';
 import { examples } from '../../invocation.ts';
-import { colors, remark, showDone } from '../../output/index.ts';
+import { showDone, warn } from '../../output/index.ts';
 
 export function accountCommand(): Command {
   return new Command('account')
@@ -21,7 +20,7 @@ function changeKeyCommand(): Command {
       const { body } = await client.call('POST /v1/acme/key-changes');
       const lines = body.changed.map((url) => oneLine(`account ${url} has a new key`));
       showDone(format, lines.join('\n') || 'no account was changed', body);
-      for (const warning of body.warnings) remark(colors.yellow(oneLine(`warning: ${warning}`)));
+      for (const warning of body.warnings) warn(oneLine(warning));
     })
     .addHelpText('after', examples('certs account change-key'));
 }
@@ -33,7 +32,7 @@ function deactivateCommand(): Command {
     .action(async (account: string, { yes }: { readonly yes?: boolean }, command: Command) => {
       const { client, format } = apiContext(command);
       const question = 'This cannot be undone, and a new account may need new eab settings and CAA records. Continue?';
-      if (yes !== true && !(await confirm(question))) throw new CliError(EXIT.failure, 'nothing was changed');
+      if (yes !== true) await confirm(question);
       const { body } = await client.call('POST /v1/acme/deactivations', { body: { account } });
       showDone(format, oneLine(`account ${account} is deactivated`), body);
     })

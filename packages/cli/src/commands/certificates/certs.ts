@@ -10,7 +10,7 @@ import { Command, InvalidArgumentError, Option } from 'commander';
 import { errorText, EXIT } from '@flotilla/shared';
 import type { CertificateView } from '../../authority.ts';
 import { attempting, CliError } from '../../cli-error.ts';
-import { apiCommand, apiContext, localNodeIn, wholeNumber } from '../../command-base/index.ts';
+import { apiCommand, apiContext, localNodeIn, numberBetween } from '../../command-base/index.ts';
 import { filesOf, readText, refuseToOverwrite, SECRET_MODE, writeAtomically, writePair } from '../../files.ts';
 import { examples, FLOTILLA } from '../../invocation.ts';
 import { OUTPUT_FORMATS, type OutputFormat, remark, renderList, renderRecord, show } from '../../output/index.ts';
@@ -71,11 +71,7 @@ const loadAuthority = () => import('../../authority.ts');
 const directoryOption = (): Option => new Option('-d, --dir <dir>', 'certificate directory').default(DIRECTORY_DEFAULT);
 
 const daysOption = (defaultDays: number): Option =>
-  new Option('--days <n>', 'validity period in days').default(defaultDays).argParser((text: string) => {
-    const days = wholeNumber(text);
-    if (days < 1 || days > DAYS_MAX) throw new InvalidArgumentError(`must be between 1 and ${DAYS_MAX}`);
-    return days;
-  });
+  new Option('--days <n>', 'validity period in days').default(defaultDays).argParser(numberBetween(1, DAYS_MAX));
 
 function initCommand(): Command {
   return new Command('init')

@@ -16,7 +16,7 @@ import { apiCommand, apiContext, waitOption } from '../../command-base/index.ts'
 import { readText } from '../../files.ts';
 import { confirmAffected, type GuardOptions, guardQuery, showWritten, withGuardOptions } from '../../guards/index.ts';
 import { examples, FLOTILLA } from '../../invocation.ts';
-import { certificateText, colors, remark, renderList, show, showDone, showStep } from '../../output/index.ts';
+import { certificateText, remark, renderList, show, showDone, showStep, warn } from '../../output/index.ts';
 import { findCertificates } from './find.ts';
 
 const PRIVATE_KEY = /-----BEGIN ([A-Z]+ )?PRIVATE KEY-----[^-]+-----END ([A-Z]+ )?PRIVATE KEY-----/;
@@ -51,7 +51,7 @@ export function putCommand(): Command {
           body,
           { ...options, item: `certificates.${name}` },
         );
-        for (const { message } of body.warnings ?? []) remark(colors.yellow(oneLine(`warning: ${message}`)));
+        for (const { message } of body.warnings ?? []) warn(oneLine(message));
       },
     )
     .addHelpText(
@@ -94,7 +94,7 @@ function assemble(
       EXIT.configuration,
       faults.map(({ path, message }) => `${path.replace(/^.*\./, '')} ${message}`).join('\n'),
     );
-  for (const { message } of warnings) remark(colors.yellow(oneLine(`warning: ${message}`)));
+  for (const { message } of warnings) warn(oneLine(message));
   return { name, certPem, keyPem };
 }
 
@@ -152,8 +152,8 @@ export function listCommand(): Command {
       ];
       show(renderList(format, { value: { items: rows }, rows, columns }));
       for (const { name, missingIssuer: missing, acme } of format === 'table' ? rows : []) {
-        if (missing !== null) remark(colors.yellow(oneLine(`warning: ${name} ${chainAdvice(missing)}`)));
-        if (acme?.status === 'failing') remark(colors.yellow(oneLine(`warning: ${name}: ${acme.fault}`)));
+        if (missing !== null) warn(oneLine(`${name} ${chainAdvice(missing)}`));
+        if (acme?.status === 'failing') warn(oneLine(`${name}: ${acme.fault}`));
         if (acme?.renewAt === null && acme.validTo !== null)
           remark(`${name}: clients get the previous certificate until this CA has issued the new one`);
         if (acme?.advice) remark(`  ${oneLine(acme.advice)}`);

@@ -4,7 +4,7 @@
  */
 import type { Command } from 'commander';
 import { type ConfigDiff, errorText, EXIT, isSame, oneLine } from '@flotilla/shared';
-import { CliError } from '../../cli-error.ts';
+import type { ApplyOptions } from '../../apps/index.ts';
 import { type ApiClient, joinQueries, nullOn } from '../../client/index.ts';
 import { apiContext, confirm } from '../../command-base/index.ts';
 import {
@@ -16,17 +16,9 @@ import {
   rejectWarnings,
   renewComment,
 } from '../../document/index.ts';
-import {
-  confirmedApps,
-  type GuardOptions,
-  guardQuery,
-  isRejected,
-  remarkAffected,
-  showWritten,
-  whenWritten,
-} from '../../guards/index.ts';
+import { confirmedApps, guardQuery, isRejected, remarkAffected, showWritten, whenWritten } from '../../guards/index.ts';
 import { FLOTILLA } from '../../invocation.ts';
-import { colors, remark, renderValue, show, showDone } from '../../output/index.ts';
+import { colors, printerOf, remark, renderValue, show, showDone, warn } from '../../output/index.ts';
 import {
   dryRun,
   type DryRunResult,
@@ -40,22 +32,7 @@ import {
 } from './apply-proposal.ts';
 import { type Refusal, refusalError, refusalText } from './apply-refusals.ts';
 
-export interface ApplyOptions extends GuardOptions {
-  readonly expandEnv?: boolean;
-  readonly commit?: string;
-  readonly yes?: boolean;
-  readonly dryRun?: boolean;
-  readonly merge?: boolean;
-  readonly overwrite?: boolean;
-  readonly exact?: boolean;
-  readonly force?: boolean;
-  readonly strict?: boolean;
-  readonly wait: string;
-}
-
 type Choices = Pick<ApplyOptions, 'yes' | 'merge' | 'overwrite' | 'exact' | 'force'>;
-
-export type DiffOptions = Pick<ApplyOptions, 'expandEnv' | 'commit'>;
 
 export async function applyClusterFile(files: ConfigFiles, options: ApplyOptions, command: Command): Promise<void> {
   const context = apiContext(command);
@@ -65,8 +42,7 @@ export async function applyClusterFile(files: ConfigFiles, options: ApplyOptions
   if (decision.action === 'refuse' && decision.refusal === 'no-base')
     throw refusalError({ reason: 'no-base', path: files.path, paths: [] });
   const guarding = await guardQuery(client, { ...options, changeApps: undefined });
-  // Keep stdout clean for JSON and YAML. A user who is prompted still sees the changes on stderr.
-  const print = format === 'table' ? show : remark;
+  const print = printerOf(format);
   await printConcurrentChanges(proposal, print);
   const previewed = await dryRunWith(client, proposal, options);
   const { body, query } = previewed;
@@ -80,7 +56,7 @@ export async function applyClusterFile(files: ConfigFiles, options: ApplyOptions
   const surprises = changes === '' ? [] : surprisesOf(files, proposal, options);
   if (refusal !== null && options.dryRun === true)
     surprises.push(`without --dry-run, this fails: ${refusalText(refusal)}`);
-  for (const text of surprises) remark(colors.yellow(`warning: ${text}`));
+  for (const text of surprises) warn(text);
   if (options.strict === true) rejectWarnings([...source.warnings, ...surprises]);
   // After a merge, or if values were kept, the file differs from the new revision and must not name it.
   const isEqual = merge === undefined && keptValues(body).length === 0;
@@ -99,8 +75,7 @@ export async function applyClusterFile(files: ConfigFiles, options: ApplyOptions
     if (isRejected(joined)) return;
     return advance(body.revision, joined?.endedAt === null ? 'undecided' : undefined);
   }
-  if (options.yes !== true && !(await confirm(questionOf(proposal, conflicts))))
-    throw new CliError(EXIT.failure, 'nothing was changed');
+  if (options.yes !== true) await confirm(questionOf(proposal, conflicts));
   const changeApps = options.yes === true ? options.changeApps : confirmedApps(body, options);
   const writing = write(client, proposal, joinQueries({ wait: options.wait, changeApps }, guarding, query), body);
   const written = await source.withLocations(whenWritten(client, writing, body.revision), merge);
@@ -114,13 +89,11 @@ export async function applyClusterFile(files: ConfigFiles, options: ApplyOptions
 }
 
 async function dryRunWith(client: ApiClient, proposal: Proposal, options: ApplyOptions): Promise<DryRunResult> {
-  const query = joinQueries(forceQuery(options), keepQuery(proposal, options.exact));
+  const query = joinQueries({ force: options.force }, keepQuery(proposal, options.exact));
   const result = await dryRun(client, proposal, query, options);
   if (options.overwrite !== true || doubtfulOf(proposal, result).length === 0) return result;
   return dryRun(client, proposal, joinQueries(query, 'keepDoubtful=false'), options);
 }
-
-const forceQuery = ({ force }: Choices): string => (force === true ? 'force=true' : '');
 
 /** With a certain base, the server knows what the file has edited. */
 const doubtfulOf = ({ isBaseCertain }: Proposal, { body }: DryRunResult): readonly string[] =>
@@ -165,7 +138,7 @@ async function needsNoMerge(
   const values = changes.length === 0 ? ['certificates', 'states'] : [];
   const keep = [...values, ...(hasApps ? ['apps'] : [])].join(',');
   if (keep === '') return false;
-  const query = joinQueries({ keep, base, input }, forceQuery(options));
+  const query = { keep, base, input, force: options.force };
   const alone = await client
     .dryRun('PUT /v1/config', { query, yaml: JSON.stringify(own) })
     .catch(nullOn('INVALID_CONFIG', 'CONFLICT', 'BAD_REQUEST'));
@@ -244,17 +217,21 @@ async function exactDiff(client: ApiClient, proposal: Proposal): Promise<ConfigD
   return (await client.dryRun('PUT /v1/config', request).catch(nullOn('INVALID_CONFIG')))?.diff ?? null;
 }
 
-export async function diffClusterFile(files: ConfigFiles, options: DiffOptions, command: Command): Promise<void> {
+export async function diffClusterFile(
+  files: ConfigFiles,
+  options: Partial<ApplyOptions>,
+  command: Command,
+): Promise<void> {
   const { client, format } = apiContext(command);
   const proposal = await prepare(client, files, options);
   const { others } = proposal;
-  await printConcurrentChanges(proposal, format === 'table' ? show : remark);
+  await printConcurrentChanges(proposal, printerOf(format));
   const previewed = await dryRun(client, proposal, keepQuery(proposal));
   const { body } = previewed;
   const changes = await preview(proposal, body);
   remarkAffected(body);
   const refusal = await refusalOf(client, proposal, previewed, { yes: true });
-  if (refusal !== null) remark(colors.yellow(`warning: apply --yes would fail: ${refusalText(refusal)}`));
+  if (refusal !== null) warn(`apply --yes would fail: ${refusalText(refusal)}`);
   const hidesDifferences = changes === '' && (others !== undefined || keptValues(body).length > 0);
   const diff = hidesDifferences ? await exactDiff(client, proposal) : body.diff;
   if (format !== 'table') show(renderValue(format, diff ?? body.diff));

@@ -1,5 +1,6 @@
 /** Builds the request that replaces the configuration with a whole-cluster file, previews it and sends it. */
 import type { DryRunResponse } from '@flotilla/shared';
+import type { ApplyOptions } from '../../apps/index.ts';
 import { type ApiClient, ApiError, joinQueries } from '../../client/index.ts';
 import {
   type Comparison,
@@ -14,7 +15,7 @@ import {
   readFileBase,
 } from '../../document/index.ts';
 import type { GuardOptions } from '../../guards/index.ts';
-import { colors, remark } from '../../output/index.ts';
+import { remark, warn } from '../../output/index.ts';
 
 /** What `apply` and `diff` send to the cluster. */
 export interface Proposal extends Comparison {
@@ -27,16 +28,11 @@ export interface Proposal extends Comparison {
   readonly hasApps: boolean;
 }
 
-interface ProposalOptions {
-  readonly expandEnv?: boolean;
-  readonly commit?: string;
-  readonly yes?: boolean;
-  readonly merge?: boolean;
-  readonly overwrite?: boolean;
-  readonly exact?: boolean;
-}
-
-export async function prepare(client: ApiClient, files: ConfigFiles, options: ProposalOptions): Promise<Proposal> {
+export async function prepare(
+  client: ApiClient,
+  files: ConfigFiles,
+  options: Partial<ApplyOptions>,
+): Promise<Proposal> {
   const { ConfigSource } = await loadConfigSource();
   const source = new ConfigSource(files, { expandEnv: options.expandEnv });
   const own = await source.canonical();
@@ -75,8 +71,6 @@ export function keepQuery({ decision, others, base, hasApps }: Proposal, isExact
   return keep.length === 0 ? '' : `keep=${keep.join(',')}${base === undefined ? '' : `&base=${base}`}`;
 }
 
-const inputQuery = ({ input }: Proposal): string => (input === undefined ? '' : `input=${input}`);
-
 /**
  * Returns how the cluster is to store the file, or null if it is not stored. A file without a revision is stored only if it
  * adopts a value that an operator has set. Otherwise, its revert would look like a file from before that change.
@@ -89,15 +83,14 @@ export const identityOf = ({ fileBase }: Proposal, { adopted = [] }: DryRunRespo
  * are applied, or none. A change that others made between the comparison and the preview also fails it.
  */
 export async function write(client: ApiClient, proposal: Proposal, query: string, previewed: DryRunResponse) {
-  const { own, merge, yaml, revision } = proposal;
-  const options = { query: joinQueries(query, inputQuery(proposal)), ifMatch: String(revision ?? previewed.revision) };
+  const { own, merge, yaml, revision, input } = proposal;
+  const options = { query: joinQueries(query, { input }), ifMatch: String(revision ?? previewed.revision) };
   const file = identityOf(proposal, previewed);
   if (file === null) return client.call('PUT /v1/config', { ...options, yaml });
   const body = { file, document: own, merged: merge?.merged };
   const response = await client.call('POST /v1/config/inputs', { ...options, body });
   // The preview has shown the warnings about the document.
-  for (const { path, message } of response.body.warnings ?? [])
-    if (path === 'file') remark(colors.yellow(`warning: ${message}`));
+  for (const { path, message } of response.body.warnings ?? []) if (path === 'file') warn(message);
   return response;
 }
 
@@ -117,7 +110,7 @@ export async function dryRun(
   const { source, merge, yaml } = proposal;
   try {
     const previewing = client.dryRun('PUT /v1/config', {
-      query: joinQueries(query, inputQuery(proposal), { changeApps }),
+      query: joinQueries(query, { input: proposal.input, changeApps }),
       yaml,
     });
     return { body: await source.withLocations(previewing, merge), query };

@@ -1,14 +1,14 @@
 /** The `apply` and `diff` commands: their options and help. */
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { EXIT } from '@flotilla/shared';
-import { type AppApplyOptions, loadApplyApps, takeOverOption } from '../../apps/index.ts';
+import { type ApplyOptions, loadApplyApps, takeOverOption } from '../../apps/index.ts';
 import { CliError } from '../../cli-error.ts';
 import { apiCommand, duration, waitOption } from '../../command-base/index.ts';
 import { hasApps, loadConfigSource, strictOption, withConfigSource } from '../../document/index.ts';
 import { withGuardOptions } from '../../guards/index.ts';
 import { examples } from '../../invocation.ts';
 import { CERTIFICATE_WAIT_MS } from '../../limits.ts';
-import { applyClusterFile, type ApplyOptions, diffClusterFile, type DiffOptions } from './apply-cluster.ts';
+import { applyClusterFile, diffClusterFile } from './apply-cluster.ts';
 
 const commitOption = (): Option =>
   new Option(
@@ -44,7 +44,7 @@ export function applyCommand(): Command {
     .addOption(commitOption())
     .addOption(waitOption());
   return withGuardOptions(apply)
-    .action(async (file: string, options: ApplyOptions & AppApplyOptions, command: Command) => {
+    .action(async (file: string, options: ApplyOptions, command: Command) => {
       const { readConfigFiles } = await loadConfigSource();
       // Scripts expect apply to exit with 1 for a file that cannot be parsed. For diff, 1 would mean differences.
       const files = readConfigFiles(file, 'BAD_REQUEST');
@@ -85,7 +85,7 @@ function rejectAppOptions(file: string, command: Command): void {
 export function diffCommand(): Command {
   return withConfigSource(apiCommand('diff', 'Show what apply would change; exits with 1 if file and cluster differ'))
     .addOption(commitOption())
-    .action(async (file: string, options: DiffOptions, command: Command) => {
+    .action(async (file: string, options: Partial<ApplyOptions>, command: Command) => {
       const { readConfigFiles } = await loadConfigSource();
       const files = readConfigFiles(file);
       const diff = hasApps(files) ? (await loadApplyApps()).diffApps : diffClusterFile;

@@ -220,10 +220,7 @@ function routeCommand(): Command {
       const { client } = context;
       const params = routeParams(target);
       const { wait, before, force } = options;
-      const query = joinQueries(
-        { wait, ...(before !== undefined && { before }), ...(force && { force }) },
-        await guardQuery(client, options),
-      );
+      const query = joinQueries({ wait, before, force }, await guardQuery(client, options));
       // The server parses the route, so any of its words may be the name of a pool.
       const words = new Set(yaml.split(/[^\w./-]+/));
       const concerns = (pool: string): boolean => words.has(pool);

@@ -1,7 +1,7 @@
 /** Checks that a route that `flotilla route` has written takes effect, if the cluster cannot place routes yet. */
 import { effectivePosition, errorText, EXIT, hidesRoute, LEVEL_OF, oneLine, type RouteConfig } from '@flotilla/shared';
 import { type ApiClient, LOCAL_READ } from '../../client/index.ts';
-import { colors, remark } from '../../output/index.ts';
+import { colors, remark, warn } from '../../output/index.ts';
 
 interface WrittenRoute {
   readonly listener: string;
@@ -20,7 +20,7 @@ export async function reportHiddenRoute(client: ApiClient, written: WrittenRoute
     process.exitCode ||= EXIT.failure;
   } catch (error) {
     // The change is already applied, so a failed query must not fail the command.
-    remark(colors.yellow(oneLine(`warning: cannot check the position of the route: ${errorText(error)}`)));
+    warn(oneLine(`cannot check the position of the route: ${errorText(error)}`));
   }
 }
 

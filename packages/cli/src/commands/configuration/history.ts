@@ -70,10 +70,9 @@ function historyCommand(): Command {
         return show(renderList(format, { value, rows: value.items, columns: HISTORY_COLUMNS }));
       }
       const revision = wholeNumber(target);
-      const { local } = options;
       const details = await client.get('GET /v1/config/history/:revision', {
         params: { revision },
-        query: queryOf(local === undefined ? {} : { local }),
+        query: options.local === true ? LOCAL_READ : {},
       });
       if (format !== 'table') return show(renderValue(format, details));
       const fields = [

@@ -1,27 +1,17 @@
 /** `flotilla rollback`: previews and restores an earlier revision of the configuration. */
 import { type Command, Option } from 'commander';
 import { type DryRunResponse, EXIT } from '@flotilla/shared';
-import { appOption, type DecisionOptions, loadOperateApp, takeOverOption } from '../../apps/index.ts';
+import { appOption, loadOperateApp, type RollbackOptions, takeOverOption } from '../../apps/index.ts';
 import { CliError } from '../../cli-error.ts';
 import { type ApiClient, joinQueries, nullOn } from '../../client/index.ts';
 import { apiCommand, apiContext, confirm, waitOption, wholeNumber } from '../../command-base/index.ts';
-import {
-  confirmedApps,
-  type GuardOptions,
-  guardQuery,
-  remarkAffected,
-  showWritten,
-  withGuardOptions,
-} from '../../guards/index.ts';
+import { confirmedApps, guardQuery, remarkAffected, showWritten, withGuardOptions } from '../../guards/index.ts';
 import { examples } from '../../invocation.ts';
 import { remark, remarkWarnings, show, showDone } from '../../output/index.ts';
 import { STARTS_LIKE_APP } from './history.ts';
 
-interface Options extends GuardOptions, DecisionOptions {
+interface Options extends RollbackOptions {
   readonly app?: string;
-  readonly yes?: boolean;
-  readonly dryRun?: boolean;
-  readonly exact?: boolean;
   readonly keepApps?: boolean;
 }
 
@@ -80,8 +70,7 @@ export function rollbackCommand(): Command {
       if (options.dryRun === true)
         return showDone(format, changes === '' ? 'no changes' : 'nothing was changed', preview);
       const shouldPrompt = changes !== '' && options.yes !== true && process.stdin.isTTY;
-      if (shouldPrompt && !(await confirm(`Restore revision ${revision}?`)))
-        throw new CliError(EXIT.failure, 'nothing was changed');
+      if (shouldPrompt) await confirm(`Restore revision ${revision}?`);
       // If-Match ensures that exactly the confirmed changes are applied, or none.
       const ifMatch = shouldPrompt ? { ifMatch: String(preview.revision) } : {};
       const changeApps = shouldPrompt ? confirmedApps(preview, options) : options.changeApps;

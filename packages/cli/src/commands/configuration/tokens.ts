@@ -5,7 +5,7 @@ import { CliError } from '../../cli-error.ts';
 import { type CallOptions, explainOn } from '../../client/index.ts';
 import { apiCommand, apiContext, duration, readWithLocalFallback } from '../../command-base/index.ts';
 import { examples, FLOTILLA } from '../../invocation.ts';
-import { colors, type Column, localTime, remark, renderList, show, showDone } from '../../output/index.ts';
+import { type Column, localTime, remark, renderList, show, showDone, warn } from '../../output/index.ts';
 
 type Token = ApiResponse<'GET /v1/tokens'>['items'][number];
 
@@ -28,7 +28,6 @@ const COLUMNS: readonly Column<Token>[] = [
 ];
 
 const repeated = (text: string, earlier: readonly string[] = []): string[] => [...earlier, ...text.split(',')];
-const warn = (text: string): void => remark(colors.yellow(`warning: ${text}`));
 
 export function registerTokens(program: Command): void {
   const createCommand = apiCommand('create', 'Create a token, and print it once')

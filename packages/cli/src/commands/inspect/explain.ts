@@ -23,8 +23,7 @@ import {
   LOAD_COLUMNS,
   nodesText,
   renderList,
-  renderValue,
-  show,
+  showDone,
   uncountedNodes,
 } from '../../output/index.ts';
 import { choiceText } from '../../sites/index.ts';
@@ -122,7 +121,7 @@ export function registerExplain(program: Command): void {
         ];
         if (explanation.cache !== undefined) lines.push(`cache of listener ${listener}: ${explanation.cache}`);
         if (explanation.uncounted.length > 0) lines.push(`OPEN and QUEUE exclude ${nodesText(explanation.uncounted)}`);
-        show(format === 'table' ? lines.join('\n') : renderValue(format, explanation));
+        showDone(format, lines.join('\n'), explanation);
       })
       .addHelpText(
         'after',

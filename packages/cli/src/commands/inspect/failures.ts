@@ -4,7 +4,7 @@ import { type ApiResponse, EXIT } from '@flotilla/shared';
 import { backendId } from '@flotilla/shared/yaml';
 import { appOption, findApp, findAppIfAny, remarkIfAppName } from '../../apps/index.ts';
 import { CliError } from '../../cli-error.ts';
-import { type ApiClient, ApiError, hasErrorCode, LOCAL_READ } from '../../client/index.ts';
+import { type ApiClient, ApiError, hasErrorCode, LOCAL_READ, type Query } from '../../client/index.ts';
 import {
   apiCommand,
   apiContext,
@@ -18,14 +18,9 @@ import {
 import { examples } from '../../invocation.ts';
 import { colors, describeRequest, localTime, remark, renderValue, show } from '../../output/index.ts';
 
-const FILTERS = ['client', 'host', 'path', 'pool', 'status', 'limit'] as const;
-
-interface Options extends PeriodOptions {
-  readonly app?: string;
-  readonly host?: string;
-  readonly backend?: string;
-  readonly [filter: string]: unknown;
-}
+/** The parameters of `GET /v1/failures`. */
+type Filters = Exclude<Query, string>;
+type Options = PeriodOptions & Filters & Partial<Record<'app' | 'host' | 'backend', string>>;
 
 export function registerFailures(program: Command): void {
   program.addCommand(
@@ -44,13 +39,11 @@ export function registerFailures(program: Command): void {
       .action(async (requestId: string | undefined, options: Options, command: Command) => {
         const context = apiContext(command);
         const { client, format } = context;
-        const query = new URLSearchParams(requestId === undefined ? {} : { requestId });
-        for (const name of FILTERS) if (options[name] !== undefined) query.set(name, String(options[name]));
-        if (options.backend !== undefined) query.set('backend', await idOf(client, options.backend));
-        if (options.app !== undefined) query.set('apps', (await findApp(client, options.app, LOCAL_READ)).name);
+        const { client: address, host, path, pool, status, limit } = options;
+        const backend = options.backend && (await idOf(client, options.backend));
+        const apps = options.app === undefined ? undefined : (await findApp(client, options.app, LOCAL_READ)).name;
         const { since, until } = periodOf(options);
-        if (since !== undefined) query.set('since', since);
-        if (until !== undefined) query.set('until', until);
+        const query = { requestId, client: address, host, path, pool, status, limit, backend, apps, since, until };
         const found = await search(client, query).catch(explainRefusal);
         if (since !== undefined && since < found.since)
           remark(colors.yellow(`failures before ${localTime(found.since)} may no longer be stored`));
@@ -85,23 +78,19 @@ async function idOf(client: ApiClient, backend: string): Promise<string> {
 }
 
 /** A request id that finds nothing may be the name or host of an app. */
-async function search(client: ApiClient, query: URLSearchParams): Promise<ApiResponse<'GET /v1/failures'>> {
-  const read = () => client.get('GET /v1/failures', { query: query.toString() });
-  const found = await read().catch((error: unknown) => {
+async function search(client: ApiClient, query: Filters): Promise<ApiResponse<'GET /v1/failures'>> {
+  const { requestId, apps } = query;
+  const found = await client.get('GET /v1/failures', { query }).catch((error: unknown) => {
     // The API limits a token for apps to those apps, and lets it choose no others.
-    if (!(hasErrorCode(error, 403) && query.has('apps'))) throw error;
-    query.delete('apps');
+    if (!hasErrorCode(error, 403) || apps === undefined) throw error;
     remark('this token searches all its apps at once; to narrow the search, add --host');
-    return read();
+    return search(client, { ...query, apps: undefined });
   });
   const { items, connections = [], retried = [] } = found;
-  const requestId = query.get('requestId');
-  if (requestId === null || query.has('apps') || items.length + connections.length + retried.length > 0) return found;
-  const app = await findAppIfAny(client, requestId);
-  if (app === undefined) return found;
-  query.delete('requestId');
-  query.set('apps', app.name);
-  return search(client, query);
+  if (requestId === undefined || apps !== undefined || items.length + connections.length + retried.length > 0)
+    return found;
+  const app = await findAppIfAny(client, String(requestId));
+  return app === undefined ? found : search(client, { ...query, requestId: undefined, apps: app.name });
 }
 
 function explainRefusal(error: unknown): never {

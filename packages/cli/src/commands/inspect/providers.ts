@@ -69,10 +69,8 @@ function removeCommand(): Command {
       checkNames([name]);
       const { client, format } = apiContext(command);
       const provider = `provider ${name}${node === undefined ? '' : ` on ${node}`}`;
-      if (!yes && !(await confirm(`Stop serving everything from ${provider}? A rollback cannot undo this.`)))
-        throw new CliError(EXIT.failure, 'nothing was changed');
-      const query = node === undefined ? { force } : { force, node };
-      const { body } = await client.call('DELETE /v1/providers/:name', { params: { name }, query });
+      if (!yes) await confirm(`Stop serving everything from ${provider}? A rollback cannot undo this.`);
+      const { body } = await client.call('DELETE /v1/providers/:name', { params: { name }, query: { force, node } });
       if (!body.found)
         throw new CliError(EXIT.failure, `there is no ${provider}; "flotilla providers" lists the names and nodes`);
       showDone(format, `${provider} removed, with ${body.removed} resource${body.removed === 1 ? '' : 's'}`, body);

@@ -3,7 +3,14 @@
  * after the last printed change.
  */
 import type { Command } from 'commander';
-import { type ApiClient, hasErrorCode, isTransient, parseResponse, type ServerEvent } from '../../client/index.ts';
+import {
+  type ApiClient,
+  hasErrorCode,
+  isTransient,
+  parseResponse,
+  type ServerEvent,
+  withQuery,
+} from '../../client/index.ts';
 import { apiCommand, apiContext, showAddresses, wholeNumber } from '../../command-base/index.ts';
 import { examples } from '../../invocation.ts';
 import { RETRY_PAUSE_MS } from '../../limits.ts';
@@ -51,7 +58,11 @@ async function follow({ client, retryForMs, signal, print }: WatchContext, optio
   const printEvents = async (): Promise<void> => {
     if (signal.aborted) return;
     try {
-      for await (const event of client.events(watchPath(from, options.sessions), signal, lastId)) {
+      for await (const event of client.events(
+        withQuery('/v1/watch', { from, sessions: options.sessions }),
+        signal,
+        lastId,
+      )) {
         reconnecting.restart(retryForMs);
         if (event.id !== '') {
           lastId = event.id;
@@ -82,10 +93,3 @@ const lineOf = ({ event, data, id }: ServerEvent): string => {
 };
 
 const dataOf = ({ event, data, id }: ServerEvent): object => ({ event, data: parseResponse<unknown>(data), id });
-
-function watchPath(from: string | undefined, sessions: boolean | undefined): string {
-  const query = new URLSearchParams();
-  if (from !== undefined) query.set('from', from);
-  if (sessions) query.set('sessions', 'true');
-  return `/v1/watch?${query}`;
-}

@@ -7,14 +7,12 @@ import { type ApiClient, hasErrorCode } from '../../client/index.ts';
 import { type ApiContext, duration, findBackend, showAddresses } from '../../command-base/index.ts';
 import { FLOTILLA } from '../../invocation.ts';
 import { DRAIN_POLL_MS, FAILOVER } from '../../limits.ts';
-import { colors, remark, showDone, showStep } from '../../output/index.ts';
+import { remark, showDone, showStep, warn } from '../../output/index.ts';
 import { Deadline, poll } from '../../wait.ts';
 import { backendParams } from '../configuration/config.ts';
 import { LogLedger, readReleases } from './deploy/log-ledger.ts';
 
 const PROGRESS_EVERY_MS = 1_000;
-
-export const warn = (text: string): void => remark(colors.yellow(`warning: ${text}`));
 
 export function timeoutOption(description: string): Option {
   return new Option('--timeout <time>', description)

@@ -19,8 +19,8 @@ import { apiCommand, apiContext, duration, numberBetween, readWithLocalFallback 
 import { readDocument } from '../../document/index.ts';
 import { examples, FLOTILLA } from '../../invocation.ts';
 import { FAILOVER } from '../../limits.ts';
-import { remark, renderList, show, showDone } from '../../output/index.ts';
-import { type Confirmation, nodesText, reportUnconfirmed, warn } from './confirmation.ts';
+import { remark, renderList, show, showDone, warn } from '../../output/index.ts';
+import { type Confirmation, nodesText, reportUnconfirmed } from './confirmation.ts';
 
 const CALL = { ...FAILOVER, skipsNotFound: true };
 const ADDRESSES_HELP = 'IP addresses or networks; - reads them from standard input, one per line';

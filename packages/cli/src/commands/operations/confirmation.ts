@@ -1,11 +1,10 @@
 /** Reports on which nodes a block or a purge is in force. */
 import { type ApiResponse, EXIT } from '@flotilla/shared';
 import { CliError } from '../../cli-error.ts';
-import { colors, remark } from '../../output/index.ts';
+import { warn } from '../../output/index.ts';
 
 export type Confirmation = Pick<ApiResponse<'POST /v1/blocks'>, 'confirmed' | 'unconfirmed'>;
 
-export const warn = (text: string): void => remark(colors.yellow(`warning: ${text}`));
 export const nodesText = (ids: readonly string[]): string => (ids.length === 0 ? '' : ` on ${ids.join(', ')}`);
 
 /** A node that is down fails no command, as with `--wait all`. It gets the change when it returns. */

@@ -42,7 +42,7 @@ export function acquire(client: ApiClient, name: string, options: LockOptions): 
     const grantedMs = monotonicMs();
     if (grantedMs - atMs < ttl * RENEW_AT) return { name, ttlMs: ttl, token, atMs };
     // A grant can wait for the previous holder. The first regular renewal would then come too late for the command.
-    await client.call('PUT /v1/leases/:name', { params: { name }, body: { token }, repeatAfterMs: ttl * RENEW_AT });
+    await renew(client, { name, ttlMs: ttl, token, atMs });
     return { name, ttlMs: ttl, token, atMs: grantedMs };
   };
   return waitFor(request, {
@@ -56,6 +56,9 @@ export function acquire(client: ApiClient, name: string, options: LockOptions): 
     },
   });
 }
+
+const renew = (client: ApiClient, { name, token, ttlMs }: Lease) =>
+  client.call('PUT /v1/leases/:name', { params: { name }, body: { token }, repeatAfterMs: ttlMs * RENEW_AT });
 
 export const isHeld = (error: unknown): boolean => hasErrorCode(error, 'CONFLICT');
 
@@ -108,14 +111,9 @@ export class HeldLock {
   }
 
   async #renew(): Promise<void> {
-    const { name, token, ttlMs } = this.#lease;
     const atMs = monotonicMs();
     try {
-      await this.#client.call('PUT /v1/leases/:name', {
-        params: { name },
-        body: { token },
-        repeatAfterMs: ttlMs * RENEW_AT,
-      });
+      await renew(this.#client, this.#lease);
       this.#heldMs = Math.max(this.#heldMs, atMs);
       this.#send({ type: 'renewed', ...this.#deadlines() });
     } catch (error) {

@@ -5,7 +5,7 @@ import { CliError } from '../../cli-error.ts';
 import { hasErrorCode } from '../../client/index.ts';
 import { apiCommand, apiContext } from '../../command-base/index.ts';
 import { examples } from '../../invocation.ts';
-import { renderRecord, show } from '../../output/index.ts';
+import { showDone } from '../../output/index.ts';
 
 /** A node waits up to 10 s for the receivers, and up to 20 s for a peer that does so. */
 const CALL = { repeatAfterMs: 25_000, skipsNotFound: true };
@@ -37,7 +37,7 @@ async function runTest(secret: string | undefined, { from }: { from?: string }, 
     const result = error === null ? `accepted the test from ${body.node}` : `failed from ${body.node}: ${error}`;
     return `${urlSecret} (${kind}): ${result}`;
   });
-  show(format === 'table' ? lines.join('\n') : renderRecord(format, body, []));
+  showDone(format, lines.join('\n'), body);
   const failedCount = body.items.filter(({ error }) => error !== null).length;
   if (failedCount > 0)
     throw new CliError(EXIT.failure, `the test failed for ${failedCount} of ${body.items.length} webhooks`);

@@ -64,11 +64,7 @@ function drainCommand(): Command {
         throw new CliError(EXIT.usage, '--timeout is for backends; for nodes, use --deadline');
       const { client, format } = apiContext(command);
       const params = { id: target };
-      const body = {
-        ...(options.propagation !== undefined && { propagationMs: options.propagation }),
-        ...(options.deadline !== undefined && { deadlineMs: options.deadline }),
-        ...(options.reason !== undefined && { reason: options.reason }),
-      };
+      const body = { propagationMs: options.propagation, deadlineMs: options.deadline, reason: options.reason };
       const started = await client.call('PUT /v1/members/:id/drain', { params, query: { force: options.force }, body });
       showStep(format, `draining ${target}; to cancel: ${FLOTILLA} undrain ${target}`, started.body);
       if (options.wait || options.thenStop) await followDrain(client, target, format);
@@ -195,9 +191,8 @@ function transferCommand(): Command {
     .argument('[node]', 'new leader (default: the most up-to-date node)')
     .action(async (node: string | undefined, _options, command: Command) => {
       const { client, format } = apiContext(command);
-      const body = node === undefined ? {} : { to: node };
-      const { body: leader } = await client.call('POST /v1/leader/transfer', { body });
-      show(format === 'table' ? `${leader.id} is the leader (${leader.api})` : renderValue(format, leader));
+      const { body: leader } = await client.call('POST /v1/leader/transfer', { body: { to: node } });
+      showDone(format, `${leader.id} is the leader (${leader.api})`, leader);
     })
     .addHelpText('after', examples('transfer', 'transfer n3'));
 }

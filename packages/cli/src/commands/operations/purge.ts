@@ -7,8 +7,8 @@ import { explainOn } from '../../client/index.ts';
 import { apiCommand, apiContext } from '../../command-base/index.ts';
 import { examples } from '../../invocation.ts';
 import { FAILOVER } from '../../limits.ts';
-import { remark, showDone } from '../../output/index.ts';
-import { nodesText, reportUnconfirmed, warn } from './confirmation.ts';
+import { remark, showDone, warn } from '../../output/index.ts';
+import { nodesText, reportUnconfirmed } from './confirmation.ts';
 
 export function registerPurge(program: Command): void {
   program.addCommand(

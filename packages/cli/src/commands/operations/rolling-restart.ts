@@ -179,11 +179,7 @@ function nextBatch(members: readonly MemberStatus[], pending: readonly string[],
 /** Drains as many of the nodes as the cluster allows, but at least the first, and returns those. */
 async function drainBatch({ client, options, report }: Run, batch: readonly MemberStatus[]): Promise<string[]> {
   const { propagation: propagationMs, deadline: deadlineMs, reason, force } = options;
-  const body = {
-    reason,
-    ...(propagationMs !== undefined && { propagationMs }),
-    ...(deadlineMs !== undefined && { deadlineMs }),
-  };
+  const body = { reason, propagationMs, deadlineMs };
   const ids: string[] = [];
   for (const { id, drain } of batch) {
     try {

@@ -13,7 +13,7 @@ import { type ApiClient, explainOn, nullOn } from '../../client/index.ts';
 import { apiCommand, apiContext, confirmOnTerminal } from '../../command-base/index.ts';
 import { examples, FLOTILLA } from '../../invocation.ts';
 import { FAILOVER } from '../../limits.ts';
-import { remark, renderRecord, show } from '../../output/index.ts';
+import { remark, showDone } from '../../output/index.ts';
 import { isHeld } from './held-lock.ts';
 
 type Upgrade = ApiResponse<'GET /v1/upgrade'>;
@@ -30,7 +30,7 @@ export function registerUpgrade(program: Command): void {
       const { client, format } = apiContext(command);
       const upgrade = (await requestHold(client, version)) ?? (await holdThroughOlderNode(client, version));
       const text = `held at feature level ${upgrade.featureLevel}: nodes can return to ${version} until you run ${FLOTILLA} upgrade finish`;
-      show(format === 'table' ? text : renderRecord(format, upgrade, []));
+      showDone(format, text, upgrade);
     })
     .addHelpText('after', examples(HOLD_EXAMPLE));
   const finish = apiCommand('finish', 'End the hold and enable the new features; this cannot be undone')
@@ -43,7 +43,7 @@ export function registerUpgrade(program: Command): void {
         .call('POST /v1/upgrade/finish', CALL)
         .catch(explainOn('NOT_FOUND', tooOld));
       const text = `finished: the cluster has feature level ${upgrade.featureLevel}`;
-      show(format === 'table' ? text : renderRecord(format, upgrade, []));
+      showDone(format, text, upgrade);
     })
     .addHelpText('after', examples('upgrade finish'));
   program.addCommand(

@@ -3,6 +3,7 @@
  * are passed through.
  */
 import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -69,8 +70,6 @@ async function runScript(args: readonly string[]): Promise<void> {
   const child = spawn(process.execPath, args, { stdio: 'inherit' });
   // Forward signals and let the child decide when to exit.
   for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => child.kill(signal));
-  process.exitCode = await new Promise<number>((resolve, reject) => {
-    child.once('error', reject);
-    child.once('close', (code) => resolve(code ?? EXIT.internal));
-  });
+  await once(child, 'close');
+  process.exitCode = child.exitCode ?? EXIT.internal;
 }

@@ -2,9 +2,9 @@
 import { errorText, onlyOnePasses, sharedServerError } from '@flotilla/shared';
 import { ACCEPTABLE } from '@flotilla/shared/releases';
 import { FLOTILLA } from '../../../invocation.ts';
-import { backendName, remark, showStep } from '../../../output/index.ts';
+import { backendName, remark, showStep, warn } from '../../../output/index.ts';
 import { Deadline } from '../../../wait.ts';
-import { BackendControl, warn } from '../backend-state.ts';
+import { BackendControl } from '../backend-state.ts';
 import { type DeployContext, failure, Rejection, settleAll } from './context.ts';
 import { drain, shortageText } from './drain.ts';
 import { Examiner } from './examiner.ts';

@@ -2,9 +2,9 @@
 import { type BackendUsage, isHealthy } from '@flotilla/shared';
 import { filesCountOf } from '@flotilla/shared/releases';
 import { DRAIN_POLL_MS } from '../../../limits.ts';
-import { remark } from '../../../output/index.ts';
+import { remark, warn } from '../../../output/index.ts';
 import { Deadline, poll } from '../../../wait.ts';
-import { type BackendControl, warn } from '../backend-state.ts';
+import { type BackendControl } from '../backend-state.ts';
 import { failure, settleAll } from './context.ts';
 import { requiredIn, targetOf } from './servers.ts';
 import type { TrafficWatch } from './traffic-watch.ts';
