@@ -13,7 +13,7 @@ it('exits on a SIGTERM that arrives while its code loads', async (context) => {
   // Replaces the first module that the entry point imports with one that sends the signal and is slow to load.
   const source = `process.kill(1, 'SIGTERM');
     await new Promise(() => setTimeout(process.exit, 10_000));
-    export let registerNode;`;
+    export let backendCommand, nodeCommand;`;
   const hook = `import { registerHooks } from 'node:module';
     const slow = { format: 'module', shortCircuit: true, source: ${JSON.stringify(source)} };
     registerHooks({ load: (url, context, next) => (url.endsWith('operations/node.ts') ? slow : next(url, context)) });`;

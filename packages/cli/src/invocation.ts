@@ -25,8 +25,3 @@ function currentDirectory(): string {
     return '.';
   }
 }
-
-/** Formats the examples section of a `--help` text. */
-export function examples(...lines: readonly string[]): string {
-  return `\nExamples:\n${lines.map((line) => `  $ ${FLOTILLA} ${line}`).join('\n')}\n`;
-}

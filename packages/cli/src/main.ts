@@ -19,11 +19,13 @@ if (process.pid === 1) {
 }
 
 try {
-  const { registerNode } = await import('./commands/operations/node.ts');
+  const { backendCommand, nodeCommand } = await import('./commands/operations/node.ts');
   const { rootCommand } = await import('./root-command.ts');
   // Servers load only their own command, to keep the code of all other commands out of memory.
   const isServer = ['node', 'backend'].includes(process.argv[2] ?? '');
-  const program = isServer ? rootCommand([registerNode]) : (await import('./program.ts')).buildProgram();
+  const program = isServer
+    ? rootCommand((root) => root.addCommand(nodeCommand()).addCommand(backendCommand()))
+    : (await import('./program.ts')).buildProgram();
   await program.parseAsync(process.argv);
 } catch (error) {
   const { report } = await import('./report.ts');

@@ -1,8 +1,7 @@
 /** Tests properties that all commands share. */
 import type { Command } from 'commander';
 import { expect, it } from 'vitest';
-import { registerDevelop } from './commands/tools/develop.ts';
-import { groupCommands } from './commands/help-groups.ts';
+import { addCommands } from './commands/index.ts';
 import { buildProgram } from './program.ts';
 import { rootCommand } from './root-command.ts';
 
@@ -57,7 +56,7 @@ it('registers every documented command', () => {
 it('lists every command in a group, starting with those for new users', () => {
   const program = buildProgram();
   const withoutGroup = program.commands.filter((command) => command.helpGroup() === '');
-  expect(withoutGroup.map((command) => `add ${command.name()} to help-groups.ts`)).toEqual([]);
+  expect(withoutGroup.map((command) => `add ${command.name()} to a group in commands/index.ts`)).toEqual([]);
   const headings = printedHelp(['help', '--all']).match(/^[A-Z][\w ]+:$/gm);
   expect(headings?.slice(0, 2)).toEqual(['Options:', 'Get started:']);
   expect(headings).not.toContain('Commands:');
@@ -82,7 +81,10 @@ it.each(['help --all', '--help --all'])('lists all commands for "%s"', (args) =>
 
 it('omits the commands that need a clone from the help of an installed package', () => {
   const help = (isClone: boolean): string =>
-    printedHelp(['help', '--all'], rootCommand([(program) => registerDevelop(program, isClone), groupCommands]));
+    printedHelp(
+      ['help', '--all'],
+      rootCommand((program) => addCommands(program, isClone)),
+    );
   expect(help(true)).toMatch(/Develop Flotilla:\n {2}sim .*\n {2}bench /);
-  expect(help(false)).not.toMatch(/Develop|sim|bench/);
+  expect(help(false)).not.toMatch(/Develop|\bsim|bench/);
 });

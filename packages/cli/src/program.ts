@@ -1,6 +1,6 @@
 /** Builds the program with all commands. */
 import type { Command } from 'commander';
-import { COMMANDS } from './commands/index.ts';
+import { addCommands } from './commands/index.ts';
 import { rootCommand } from './root-command.ts';
 
-export const buildProgram = (): Command => rootCommand(COMMANDS);
+export const buildProgram = (): Command => rootCommand(addCommands);

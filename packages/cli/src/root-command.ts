@@ -1,11 +1,12 @@
 /** Builds the root command and applies the help and error handling that all commands share. */
-import { Command, type ParseOptionsResult } from 'commander';
+import type { Command, ParseOptionsResult } from 'commander';
 import { VERSION } from '@flotilla/node';
 import { oneLine } from '@flotilla/shared';
 import { setRunningCommand } from './api-terms.ts';
-import { examples, FLOTILLA } from './invocation.ts';
+import { CliCommand } from './cli-command.ts';
+import { FLOTILLA } from './invocation.ts';
 
-class Program extends Command {
+class Program extends CliCommand {
   /** Commander would read the `--all` of `help --all` as the name of an unknown command, and fail. */
   override parseOptions(args: string[]): ParseOptionsResult {
     // By spelling, the closest command is `recover`, which is for a cluster that has lost its quorum.
@@ -19,27 +20,22 @@ To remove a node: ${FLOTILLA} members remove NODE`);
   }
 }
 
-export function rootCommand(steps: readonly ((program: Command) => void)[]): Command {
-  const program = new Program('flotilla')
-    .description('Run and manage a cluster of load balancers.')
+export function rootCommand(addCommands: (program: Command) => void): Command {
+  const program = new Program('flotilla', 'Run and manage a cluster of load balancers.')
     .version(VERSION, '-V, --version')
     // Options belong to the command that they follow, so `members remove` has its own --server.
     .enablePositionalOptions()
     .hook('preAction', (_root, command) => setRunningCommand(command))
-    .addHelpText(
-      'after',
-      `${examples(
-        'apply shop.yaml  create or change the app in this file',
-        'help drain       show the options of a command',
-        'help --all       list all commands',
-      )}
-Exit codes: 0 success, 1 refused or differences found, 64 invalid arguments,
+    .examples(
+      'apply shop.yaml  create or change the app in this file',
+      'help drain       show the options of a command',
+      'help --all       list all commands',
+    )
+    .notes(`Exit codes: 0 success, 1 refused or differences found, 64 invalid arguments,
 69 unavailable, 70 internal error, 74 file error, 78 invalid configuration.
 Environment: FLOTILLA_SERVER, FLOTILLA_TOKEN, FLOTILLA_CA, FLOTILLA_DIR;
-for node settings see \`flotilla node --help\`.
-`,
-    );
-  for (const step of steps) step(program);
+for node settings see \`flotilla node --help\`.`);
+  addCommands(program);
   forEach(program, (command, path) => {
     command.exitOverride().showHelpAfterError(`(see ${path} --help)`);
   });

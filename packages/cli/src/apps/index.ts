@@ -1,6 +1,6 @@
 /** Commands for apps. What needs the schemas, which are slow to load, is imported on demand. */
 export { findApp, findAppIfAny, remarkIfAppName, usesPool } from './find.ts';
-export { appFields, listApps, registerApps, showApp } from './inspect.ts';
+export { appFields, appsCommand, listApps, showApp } from './inspect.ts';
 export { appArgument, appOption, type ApplyOptions, type RollbackOptions, takeOverOption } from './options.ts';
 
 export const loadApplyApps = () => import('./apply.ts');

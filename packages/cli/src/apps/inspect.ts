@@ -2,8 +2,7 @@
 import type { Command } from 'commander';
 import type { AppSummary, Deployment } from '@flotilla/shared';
 import { LOCAL_READ, type Query } from '../client/index.ts';
-import { apiCommand, type ApiContext, apiContext, readWithLocalFallback } from '../command-base/index.ts';
-import { examples } from '../invocation.ts';
+import { apiCommand, type ApiContext, readWithLocalFallback } from '../command-base/index.ts';
 import { type Column, remark, renderList, renderValue, show } from '../output/index.ts';
 import { appAmong, existingApp, parseHost } from './find.ts';
 import { APP_NAME, appArgument } from './options.ts';
@@ -30,21 +29,23 @@ function deploymentText({ type, pool, status, previous, new: renewed }: Deployme
     : `deploying ${renewed.length} of ${renewed.length + previous.length}`;
 }
 
-export function registerApps(program: Command): void {
-  program.addCommand(
-    apiCommand('apps', 'List the apps, which are sites with a file of their own')
-      .addArgument(appArgument())
-      .option('--local', 'show the local state of the queried node, without asking the leader')
-      .action((app: string | undefined, { local }: { local?: boolean }, command: Command) =>
-        listApps(apiContext(command), local === true, app),
-      )
-      .addHelpText(
-        'after',
-        `${examples('apps', 'status shop', 'apply shop.yaml', 'get app shop', 'rollback --app shop', 'maintenance --app shop', 'delete app shop')}
-An app is "edited" if its routes, pools or certificates were changed without its file. \`get app\` shows how.
-`,
-      ),
-  );
+export function appsCommand(): Command {
+  return apiCommand('apps', 'List the apps, which are sites with a file of their own')
+    .addArgument(appArgument())
+    .option('--local', 'show the local state of the queried node, without asking the leader')
+    .run((context, app: string | undefined, { local }: { local?: boolean }) => listApps(context, local === true, app))
+    .examples(
+      'apps',
+      'status shop',
+      'apply shop.yaml',
+      'get app shop',
+      'rollback --app shop',
+      'maintenance --app shop',
+      'delete app shop',
+    )
+    .notes(
+      `An app is "edited" if its routes, pools or certificates were changed without its file. \`get app\` shows how.`,
+    );
 }
 
 export async function listApps({ client, format }: ApiContext, isLocal: boolean, target?: string): Promise<void> {

@@ -1,15 +1,16 @@
 /** The options and the client setup that are shared by all commands that call the API. */
 import { X509Certificate } from 'node:crypto';
 import { statSync } from 'node:fs';
-import { Command, InvalidArgumentError, Option } from 'commander';
+import { type Command, InvalidArgumentError, Option } from 'commander';
 import { errorText, EXIT } from '@flotilla/shared';
 import { readTextFile } from '@flotilla/shared/runtime';
+import { CliCommand } from '../cli-command.ts';
 import { attempting, CliError } from '../cli-error.ts';
 import { ApiClient, DEFAULT_SERVERS, exposesToken, parseServers } from '../client/index.ts';
 import { RETRY_FOR_DEFAULT_MS } from '../limits.ts';
 import { OUTPUT_FORMATS, type OutputFormat, remark } from '../output/index.ts';
 import { findContainerNode } from './container-node.ts';
-import { duration } from './duration.ts';
+import { durationOption } from './duration.ts';
 import { foreignAddressProblem } from './foreign-address.ts';
 import { findLocalNode, localTokens } from './local-node.ts';
 
@@ -32,10 +33,16 @@ export interface ApiContext {
   readonly retryForMs: number;
 }
 
+class ApiCommand extends CliCommand {
+  /** Like `action`, but passes the {@link apiContext} first. A command that checks its input before that uses `action`. */
+  run<Args extends unknown[]>(action: (context: ApiContext, ...args: Args) => Promise<unknown>): this {
+    return this.action(async (...args) => void (await action(apiContext(this), ...(args as Args))));
+  }
+}
+
 /** A subcommand with --server, --token, --ca, --output and --retry-for. */
-export function apiCommand(name: string, description: string): Command {
-  return new Command(name)
-    .description(description)
+export function apiCommand(name: string, description: string): ApiCommand {
+  return new ApiCommand(name, description)
     .addOption(
       new Option(
         '-s, --server <list>',
@@ -53,10 +60,22 @@ export function apiCommand(name: string, description: string): Command {
     .addOption(new Option('--ca <file>', 'PEM file of the CA that signed the API certificates').env('FLOTILLA_CA'))
     .addOption(new Option('-o, --output <format>', 'output format').choices(OUTPUT_FORMATS).default('table'))
     .addOption(
-      new Option('--retry-for <time>', 'how long to retry if no server or leader is available')
-        .default(RETRY_FOR_DEFAULT_MS, `${RETRY_FOR_DEFAULT_MS / 1_000}s`)
-        .argParser(duration()),
+      durationOption(
+        '--retry-for <time>',
+        'how long to retry if no server or leader is available',
+        RETRY_FOR_DEFAULT_MS,
+      ),
     );
+}
+
+/** Adds subcommands to a command that has the same options itself. Options after a subcommand belong to that one. */
+export function withSubcommands(parent: ApiCommand, ...subcommands: readonly Command[]): ApiCommand {
+  for (const subcommand of subcommands) parent.addCommand(subcommand);
+  // Those before it count too. If --server were ignored there, the request would go to another cluster.
+  return parent.enablePositionalOptions().hook('preSubcommand', (_parent, subcommand) => {
+    for (const [name, value] of Object.entries(parent.opts<Record<string, unknown>>()))
+      if (parent.getOptionValueSource(name) === 'cli') subcommand.setOptionValueWithSource(name, value, 'cli');
+  });
 }
 
 /**

@@ -1,5 +1,5 @@
 /** Parses durations and times. For compatibility, a duration without a suffix is read in the option's original unit. */
-import { InvalidArgumentError } from 'commander';
+import { InvalidArgumentError, Option } from 'commander';
 import { parseDurationMs } from '@flotilla/shared';
 import { warn } from '../output/index.ts';
 
@@ -28,8 +28,13 @@ export function duration(range: DurationRange = {}): (text: string) => number {
   };
 }
 
+export function durationOption(flags: string, description: string, defaultMs: number, range?: DurationRange): Option {
+  return new Option(flags, description).default(defaultMs, withUnit(defaultMs)).argParser(duration(range));
+}
+
 function withUnit(ms: number): string {
   if (ms >= 3_600_000) return `${ms / 3_600_000}h`;
+  if (ms >= 120_000) return `${ms / 60_000}m`;
   return ms >= 1_000 ? `${ms / 1_000}s` : `${ms}ms`;
 }
 

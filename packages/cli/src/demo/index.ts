@@ -1,9 +1,10 @@
 /** `flotilla demo`: runs three nodes and three sample backends on this machine until Ctrl-C. */
 import { join, resolve } from 'node:path';
-import { Command } from 'commander';
+import type { Command } from 'commander';
 import { EXIT, PORT_MAX } from '@flotilla/shared';
+import { CliCommand } from '../cli-command.ts';
 import { numberBetween } from '../command-base/index.ts';
-import { examples, HERE } from '../invocation.ts';
+import { HERE } from '../invocation.ts';
 import { show } from '../output/index.ts';
 
 /** Keeps the highest demo port, that of backend b3, within the valid range. */
@@ -11,15 +12,12 @@ const PORT_OFFSET_MAX = PORT_MAX - 9_103;
 
 export const portOffset = numberBetween(0, PORT_OFFSET_MAX);
 
-export function registerDemo(program: Command): void {
-  program.addCommand(
-    new Command('demo')
-      .description('Run three nodes and three sample backends on this machine until Ctrl-C')
-      .option('--data-dir <dir>', 'data directory (default: .flotilla)')
-      .option('--port-offset <n>', 'offset added to every port, for running a second demo', portOffset, 0)
-      .action(runDemo)
-      .addHelpText('after', examples('demo', 'demo --data-dir /tmp/try-it', 'demo --port-offset 1000')),
-  );
+export function demoCommand(): Command {
+  return new CliCommand('demo', 'Run three nodes and three sample backends on this machine until Ctrl-C')
+    .option('--data-dir <dir>', 'data directory (default: .flotilla)')
+    .option('--port-offset <n>', 'offset added to every port, for running a second demo', portOffset, 0)
+    .action(runDemo)
+    .examples('demo', 'demo --data-dir /tmp/try-it', 'demo --port-offset 1000');
 }
 
 async function runDemo(options: { dataDir?: string; portOffset: number }): Promise<void> {

@@ -2,7 +2,6 @@
 import type { Command } from 'commander';
 import { EXIT, oneLine } from '@flotilla/shared';
 import { apiCommand, apiContext, findLocalNode } from '../command-base/index.ts';
-import { examples } from '../invocation.ts';
 import { colors, showDone } from '../output/index.ts';
 import { condense } from './condense.ts';
 import type { CheckResult } from './check-result.ts';
@@ -11,25 +10,19 @@ const PAINT = { ok: colors.green, skipped: colors.dim, warning: colors.yellow, f
 const STATUS_WIDTH = 9;
 const CHECK_WIDTH = 14;
 
-export function registerDoctor(program: Command): void {
-  program.addCommand(
-    apiCommand(
-      'doctor',
-      'Check capabilities, ports, clocks, disks, file limits, peers, restarts and backups, and show what to fix',
+export function doctorCommand(): Command {
+  return apiCommand(
+    'doctor',
+    'Check capabilities, ports, clocks, disks, file limits, peers, restarts and backups, and show what to fix',
+  )
+    .option(
+      '--config <file>',
+      'settings file of this node (default: that of init or join, or flotilla.yaml here or in /etc/flotilla)',
     )
-      .option(
-        '--config <file>',
-        'settings file of this node (default: that of init or join, or flotilla.yaml here or in /etc/flotilla)',
-      )
-      .action(runDoctor)
-      .addHelpText(
-        'after',
-        `${examples('doctor', 'doctor --server 10.0.0.11:7400 --output json')}
-If a node responds, all members of its cluster are checked. Otherwise this machine is checked. The exit code is 1 if
-a check fails; warnings do not change it.
-`,
-      ),
-  );
+    .action(runDoctor)
+    .examples('doctor', 'doctor --server 10.0.0.11:7400 --output json')
+    .notes(`If a node responds, all members of its cluster are checked. Otherwise this machine is checked. The exit code is 1 if
+a check fails; warnings do not change it.`);
 }
 
 async function runDoctor({ config }: { readonly config?: string }, command: Command): Promise<void> {

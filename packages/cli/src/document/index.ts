@@ -16,7 +16,7 @@ export const loadConcurrentChanges = () => import('./concurrent-changes.ts');
 export const loadConfigSource = () => import('./config-source.ts');
 
 /** Adds the argument and the options of a command that reads a configuration. */
-export function withConfigSource(command: Command): Command {
+export function withConfigSource<C extends Command>(command: C): C {
   return command
     .argument('<file>', 'cluster file or app in YAML or JSON, a directory of such files, or - for standard input')
     .option('--expand-env', 'substitute ${NAME} and ${NAME:-default} with environment variables')

@@ -1,9 +1,9 @@
 /** `flotilla expose` adds a site to a cluster. `flotilla proxy` runs one node with one site, in the foreground. */
-import { Command, InvalidArgumentError, Option } from 'commander';
+import { type Command, InvalidArgumentError, Option } from 'commander';
 import { type HostPort, PORT_MAX } from '@flotilla/shared';
-import { apiCommand, apiContext, duration, numberBetween } from '../command-base/index.ts';
+import { CliCommand } from '../cli-command.ts';
+import { apiCommand, apiContext, durationOption, numberBetween } from '../command-base/index.ts';
 import { withGuardOptions } from '../guards/index.ts';
-import { examples } from '../invocation.ts';
 import { CERTIFICATE_WAIT_MS } from '../limits.ts';
 import { collectTargets, parseListen, parseSiteName } from './arguments.ts';
 import type { ExposeOptions } from './run-expose.ts';
@@ -12,7 +12,7 @@ import type { ProxyOptions } from './run-proxy.ts';
 /** Leaves room for the Raft port, and for the search for a free pair. */
 const API_PORT_MAX = 65_000;
 
-export function registerExpose(program: Command): void {
+export function exposeCommand(): Command {
   const port = numberBetween(1, PORT_MAX);
   const command = apiCommand('expose', 'Serve a site through the cluster, with HTTPS if its name is public').argument(
     '<name>',
@@ -44,61 +44,48 @@ export function registerExpose(program: Command): void {
       ),
     )
     .addOption(
-      new Option('--timeout <time>', 'how long to wait for the certificate; 0 does not wait')
-        .default(CERTIFICATE_WAIT_MS, '2m')
-        .argParser(duration()),
+      durationOption('--timeout <time>', 'how long to wait for the certificate; 0 does not wait', CERTIFICATE_WAIT_MS),
     )
     .option('--dry-run', 'show the changes without applying them')
     .option('-y, --yes', 'do not ask before removing backends');
-  program.addCommand(
-    withGuardOptions(command)
-      .action(async (host: string, options: ExposeOptions, self: Command) => {
-        const { runExpose } = await import('./run-expose.ts');
-        const given = self.options.filter((option) => self.getOptionValueSource(option.attributeName()) === 'cli');
-        await runExpose(apiContext(self), host, { ...options, typed: given.flatMap(({ long }) => long ?? []) });
-      })
-      .addHelpText(
-        'after',
-        `${examples(
-          'expose shop.example.com --to 10.0.0.21:3000 --to 10.0.0.22:3000 --address 10.0.0.100/24',
-          'expose wiki.internal --to 10.0.0.30:8000 --dry-run',
-          'expose shop.example.com --to 10.0.0.21:3000 --certificate shop',
-        )}
-Running it again replaces the backends of the site and keeps everything else. Ordering a certificate accepts the terms
-of service of the CA.
-`,
-      ),
-  );
+  return withGuardOptions(command)
+    .action(async (host: string, options: ExposeOptions, self: Command) => {
+      const { runExpose } = await import('./run-expose.ts');
+      const given = self.options.filter((option) => self.getOptionValueSource(option.attributeName()) === 'cli');
+      await runExpose(apiContext(self), host, { ...options, typed: given.flatMap(({ long }) => long ?? []) });
+    })
+    .examples(
+      'expose shop.example.com --to 10.0.0.21:3000 --to 10.0.0.22:3000 --address 10.0.0.100/24',
+      'expose wiki.internal --to 10.0.0.30:8000 --dry-run',
+      'expose shop.example.com --to 10.0.0.21:3000 --certificate shop',
+    )
+    .notes(`Running it again replaces the backends of the site and keeps everything else. Ordering a certificate accepts the terms
+of service of the CA.`);
 }
 
-export function registerProxy(program: Command): void {
-  const command = new Command('proxy')
-    .description('Balance HTTP requests over your backends on this machine until Ctrl-C')
-    .argument('<listen>', ':PORT for all IPv4 addresses, or IP:PORT', parseListen);
-  program.addCommand(
-    addBackendOptions(command)
-      .option('--data-dir <dir>', 'directory for the configuration (default: .flotilla/proxy-PORT)')
-      .option(
-        '--api-port <port>',
-        'port of the API and dashboard on 127.0.0.1 (default: 7400, or the first free one from 7410)',
-        numberBetween(1, API_PORT_MAX),
-      )
-      .action(async (listen: HostPort, options: ProxyOptions) => {
-        const { runProxy } = await import('./run-proxy.ts');
-        await runProxy(listen, options);
-      })
-      .addHelpText(
-        'after',
-        `${examples('proxy :8080 --to :3000', 'proxy :8080 --to 10.0.0.21:3000 --to 10.0.0.22:3000')}
-The proxy is a node with an ordinary configuration, which \`get config\` and \`apply\` read and change. A start with the
+export function proxyCommand(): Command {
+  const command = new CliCommand(
+    'proxy',
+    'Balance HTTP requests over your backends on this machine until Ctrl-C',
+  ).argument('<listen>', ':PORT for all IPv4 addresses, or IP:PORT', parseListen);
+  return addBackendOptions(command)
+    .option('--data-dir <dir>', 'directory for the configuration (default: .flotilla/proxy-PORT)')
+    .option(
+      '--api-port <port>',
+      'port of the API and dashboard on 127.0.0.1 (default: 7400, or the first free one from 7410)',
+      numberBetween(1, API_PORT_MAX),
+    )
+    .action(async (listen: HostPort, options: ProxyOptions) => {
+      const { runProxy } = await import('./run-proxy.ts');
+      await runProxy(listen, options);
+    })
+    .examples('proxy :8080 --to :3000', 'proxy :8080 --to 10.0.0.21:3000 --to 10.0.0.22:3000')
+    .notes(`The proxy is a node with an ordinary configuration, which \`get config\` and \`apply\` read and change. A start with the
 same arguments uses the stored configuration. A start with other arguments replaces the backends and keeps other edits.
-To start afresh, delete the data directory.
-`,
-      ),
-  );
+To start afresh, delete the data directory.`);
 }
 
-function addBackendOptions(command: Command): Command {
+function addBackendOptions<C extends Command>(command: C): C {
   return command
     .requiredOption(
       '--to <backend>',

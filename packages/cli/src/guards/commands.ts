@@ -3,8 +3,8 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import { EXIT, type Guard, oneLine } from '@flotilla/shared';
 import { CliError } from '../cli-error.ts';
 import type { ApiClient } from '../client/index.ts';
-import { apiCommand, type ApiContext, apiContext, wholeNumber } from '../command-base/index.ts';
-import { examples, FLOTILLA } from '../invocation.ts';
+import { apiCommand, type ApiContext, wholeNumber } from '../command-base/index.ts';
+import { FLOTILLA } from '../invocation.ts';
 import { type Column, renderList, renderRecord, show, showDone } from '../output/index.ts';
 import { type ProbeOptions, probeShift, withProbeOptions } from '../releases/index.ts';
 import { followGuard } from './follow.ts';
@@ -34,44 +34,31 @@ const COLUMNS: readonly Column<Guard>[] = [
   { title: 'change', get: ({ summary, shift }) => (shift === null ? summary : `${summary} (${shift.percent} %)`) },
 ];
 
-export function registerGuards(program: Command): void {
-  for (const command of [guardsCommand(), confirmCommand(), abortCommand(), shiftCommand()])
-    program.addCommand(command);
-}
-
-function guardsCommand(): Command {
+export function guardsCommand(): Command {
   return apiCommand('guards', 'List the guards of recent changes, or show one with its evidence')
     .argument('[revision]', 'revision of a guarded change', wholeNumber)
     .option('--wait', 'wait for the result; exits with 1 if the change is undone')
     .addOption(healthyOption().implies({ wait: true }))
-    .action(
-      async (revision: number | undefined, options: { wait?: boolean; requireHealthy?: boolean }, command: Command) => {
-        const context = apiContext(command);
-        const { client, format } = context;
-        if (options.wait === true)
-          return follow(
-            context,
-            revision ?? (await only(client, await activeGuards(client), 'guarded change')),
-            options,
-          );
-        if (revision === undefined) {
-          const items = await allGuards(client);
-          return show(renderList(format, { value: { items }, rows: items, columns: COLUMNS }));
-        }
-        const guard = await client.get('GET /v1/guards/:revision', { params: { revision } });
-        const fields = COLUMNS.map(({ title, get }) => [title, get(guard)] as const);
-        const given = fields.filter(([, value]) => value !== null);
-        return showDone(format, `${renderRecord('table', guard, given)}\n\n${resultText(guard)}`, guard);
-      },
-    )
-    .addHelpText('after', examples('guards', 'guards 42', 'guards 42 --wait'));
+    .run(async (context, revision: number | undefined, options: { wait?: boolean; requireHealthy?: boolean }) => {
+      const { client, format } = context;
+      if (options.wait === true)
+        return follow(context, revision ?? (await only(client, await activeGuards(client), 'guarded change')), options);
+      if (revision === undefined) {
+        const items = await allGuards(client);
+        return show(renderList(format, { value: { items }, rows: items, columns: COLUMNS }));
+      }
+      const guard = await client.get('GET /v1/guards/:revision', { params: { revision } });
+      const fields = COLUMNS.map(({ title, get }) => [title, get(guard)] as const);
+      const given = fields.filter(([, value]) => value !== null);
+      return showDone(format, `${renderRecord('table', guard, given)}\n\n${resultText(guard)}`, guard);
+    })
+    .examples('guards', 'guards 42', 'guards 42 --wait');
 }
 
-function confirmCommand(): Command {
+export function confirmCommand(): Command {
   return apiCommand('confirm', 'Keep a guarded change, or skip the rest of a step of a shift')
     .argument('[revision]', 'default: the only change that needs a confirmation, or else the only shift', wholeNumber)
-    .action(async (given: number | undefined, _options: object, command: Command) => {
-      const { client, format } = apiContext(command);
+    .run(async ({ client, format }, given: number | undefined) => {
       const active = given === undefined ? await activeGuards(client) : [];
       const waiting = active.filter(({ confirmLeftMs }) => confirmLeftMs !== null);
       // A confirmation would end any other watch early, which needs its revision.
@@ -80,18 +67,17 @@ function confirmCommand(): Command {
       const { body } = await client.call('POST /v1/guards/:revision/confirm', { params: { revision } });
       showDone(format, `${body.status === 'watching' ? 'confirmed; ' : ''}${resultText(body)}`, body);
     })
-    .addHelpText('after', examples('confirm', 'confirm 42'));
+    .examples('confirm', 'confirm 42');
 }
 
-function abortCommand(): Command {
+export function abortCommand(): Command {
   return apiCommand('abort', 'Undo a guarded change or a shift now')
     .argument('[revision]', 'default: the only change that is still guarded', wholeNumber)
-    .action(async (revision: number | undefined, _options: object, command: Command) => {
-      const context = apiContext(command);
+    .run(async (context, revision: number | undefined) => {
       const { client } = context;
       await abort(context, revision ?? (await only(client, await activeGuards(client), 'guarded change')));
     })
-    .addHelpText('after', examples('abort', 'abort 42'));
+    .examples('abort', 'abort 42');
 }
 
 interface ShiftOptions extends GuardOptions, ProbeOptions {
@@ -102,7 +88,7 @@ interface ShiftOptions extends GuardOptions, ProbeOptions {
   readonly abort?: boolean;
 }
 
-function shiftCommand(): Command {
+export function shiftCommand(): Command {
   const shift = apiCommand('shift', 'Move the traffic of a route to another pool in steps, each under a guard')
     .argument('[route]', 'name or host of the route (default: all routes, which must have the same pool)')
     .option('--to <pool>', 'pool that gets the traffic')
@@ -124,8 +110,7 @@ function shiftCommand(): Command {
         'requireHealthy',
       ]),
     )
-    .action(async (route: string | undefined, options: ShiftOptions, command: Command) => {
-      const context = apiContext(command);
+    .run(async (context, route: string | undefined, options: ShiftOptions) => {
       const { client } = context;
       const { to, from, listener, steps } = options;
       if (options.abort === true) {
@@ -141,15 +126,15 @@ function shiftCommand(): Command {
       const { body } = await client.call('POST /v1/shifts', { query, body: wanted });
       return follow(context, body.revision, options);
     })
-    .addHelpText(
-      'after',
-      `${examples('shift shop.example.com --to shop-v2', 'shift --from v1 --to v2 --steps 5,100 --guard 5m', 'shift --abort')}
-Nothing is shifted if the new pool serves a page worse than the old one. Harm undoes all steps.
+    .examples(
+      'shift shop.example.com --to shop-v2',
+      'shift --from v1 --to v2 --steps 5,100 --guard 5m',
+      'shift --abort',
+    )
+    .notes(`Nothing is shifted if the new pool serves a page worse than the old one. Harm undoes all steps.
 Without enough evidence the shift stops where it is, and the same command continues from there.
 Both exit with 1, unless only the last step lacks evidence. A shift whose traffic is failing, or that another change
-replaces, always exits with 1.
-`,
-    );
+replaces, always exits with 1.`);
 }
 
 function parseSteps(text: string): number[] {

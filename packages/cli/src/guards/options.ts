@@ -28,7 +28,7 @@ export const healthyOption = (): Option =>
 export const watchOption = (description: string): Option =>
   new Option('--guard <time>', description).argParser(duration({ minMs: 1_000, maxMs: 3_600_000 }));
 
-export function withGuardOptions(command: Command): Command {
+export function withGuardOptions<C extends Command>(command: C): C {
   return withLimitOptions(
     command
       .addOption(watchOption('watch the change for this long, and undo it if it does harm'))
@@ -41,7 +41,7 @@ export function withGuardOptions(command: Command): Command {
   );
 }
 
-export function withLimitOptions(command: Command): Command {
+export function withLimitOptions<C extends Command>(command: C): C {
   return command
     .option(
       '--change-apps <list>',

@@ -1,15 +1,13 @@
 /** `flotilla import`: translates HAProxy, nginx and keepalived files into a configuration. It works offline. */
 import { type Command, Option } from 'commander';
 import { FORMATS } from '@flotilla/importer/formats';
-import { examples } from '../invocation.ts';
+import { CliCommand } from '../cli-command.ts';
 import { OUTPUT_FORMATS } from '../output/index.ts';
 import type { CheckOptions } from './check-ingresses.ts';
 import type { CommandOptions } from './run-import.ts';
 
-export function registerImport(program: Command): void {
-  program
-    .command('import')
-    .description('Translate HAProxy, nginx and keepalived files into a configuration')
+export function importCommand(): Command {
+  return new CliCommand('import', 'Translate HAProxy, nginx and keepalived files into a configuration')
     .argument('<file...>', 'files, directories, or - for standard input')
     .option('--root <dir>', 'directory that stands for / in the paths of includes, certificates and lists')
     .addOption(new Option('--from <format>', 'format of all files, if it is not recognized').choices(FORMATS))
@@ -34,17 +32,13 @@ export function registerImport(program: Command): void {
       const { runImport } = await import('./run-import.ts');
       await runImport(paths, options);
     })
-    .addHelpText(
-      'after',
-      `${examples(
-        'import /etc/haproxy/haproxy.cfg > cluster.yaml',
-        'import haproxy.cfg lb1/keepalived.conf lb2/keepalived.conf > cluster.yaml',
-        'import --root copy copy/etc/nginx/nginx.conf > cluster.yaml',
-        'import haproxy.cfg --replay /var/log/haproxy.log',
-        'import --check-ingresses --class nginx objects.json',
-      )}
-The configuration goes to standard output, and a report on what needs attention to standard error. Nothing is applied.
-Exit codes: 0 ready to review, 1 routes or servers are closed or missing, replayed requests differ, or an Ingress would be refused or differ, 78 the result is invalid.
-`,
-    );
+    .examples(
+      'import /etc/haproxy/haproxy.cfg > cluster.yaml',
+      'import haproxy.cfg lb1/keepalived.conf lb2/keepalived.conf > cluster.yaml',
+      'import --root copy copy/etc/nginx/nginx.conf > cluster.yaml',
+      'import haproxy.cfg --replay /var/log/haproxy.log',
+      'import --check-ingresses --class nginx objects.json',
+    )
+    .notes(`The configuration goes to standard output, and a report on what needs attention to standard error. Nothing is applied.
+Exit codes: 0 ready to review, 1 routes or servers are closed or missing, replayed requests differ, or an Ingress would be refused or differ, 78 the result is invalid.`);
 }

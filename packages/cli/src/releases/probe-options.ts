@@ -15,7 +15,7 @@ function addPage(text: string, earlier: readonly string[] | boolean | undefined)
   return [...(typeof earlier === 'object' ? earlier : []), text];
 }
 
-export function withProbeOptions(command: Command): Command {
+export function withProbeOptions<C extends Command>(command: C): C {
   const names = [...ACCEPTABLE, 'all'];
   const addAccepted = (text: string, earlier: readonly string[] = []): string[] => {
     if (isPage(text) || names.includes(text)) return [...earlier, text];

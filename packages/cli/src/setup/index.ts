@@ -1,17 +1,18 @@
 /** `flotilla init`, `join` and `join-token`: create a cluster, and add machines to it. */
-import { Command, Option } from 'commander';
+import { type Command, Option } from 'commander';
+import { CliCommand } from '../cli-command.ts';
 import { API_PORT } from '../client/index.ts';
-import { apiCommand, apiContext, duration } from '../command-base/index.ts';
-import { examples } from '../invocation.ts';
+import { apiCommand, duration, durationOption } from '../command-base/index.ts';
 import { showDone } from '../output/index.ts';
 import { type InitOptions, JOIN_TOKEN_TTL_MS, type JoinOptions, validName, withSetupOptions } from './options.ts';
 
 const WAIT_MAX_MS = 86_400_000;
 const TTL_MAX_MS = 365 * 86_400_000;
 
-export function registerInit(program: Command): void {
-  const command = withSetupOptions(new Command('init'))
-    .description('Create a cluster on this machine, and print the command that adds others')
+export function initCommand(): Command {
+  return withSetupOptions(
+    new CliCommand('init', 'Create a cluster on this machine, and print the command that adds others'),
+  )
     .option('--cluster-name <name>', 'name of the cluster (default: flotilla)', validName)
     .option('--new-cluster', 'create a cluster although this machine belonged to one and has lost its data')
     .addOption(
@@ -23,20 +24,11 @@ export function registerInit(program: Command): void {
       const { init } = await import('./init.ts');
       await init(options);
     })
-    .addHelpText(
-      'after',
-      examples('init', 'init --node-id n1 --advertise eth1', 'init --dir ./n1 --advertise 127.0.0.1'),
-    );
-  program.addCommand(command);
+    .examples('init', 'init --node-id n1 --advertise eth1', 'init --dir ./n1 --advertise 127.0.0.1');
 }
 
-export function registerJoin(program: Command): void {
-  program.addCommand(joinCommand()).addCommand(joinTokenCommand());
-}
-
-function joinCommand(): Command {
-  const command = new Command('join')
-    .description('Add this machine to a cluster that init created')
+export function joinCommand(): Command {
+  const command = new CliCommand('join', 'Add this machine to a cluster that init created')
     .argument('<member>', `HOST or HOST:PORT of any member, or several with commas (default port: ${API_PORT})`)
     .requiredOption('-t, --token <token>', 'token from init or join-token; - reads it from standard input');
   return withSetupOptions(command)
@@ -50,22 +42,20 @@ function joinCommand(): Command {
       const { join } = await import('./join.ts');
       await join(member, options);
     })
-    .addHelpText(
-      'after',
-      examples('join 10.0.0.1 --token join1_…', 'join 10.0.0.1 --node-id n3 --token - < token.txt'),
-    );
+    .examples('join 10.0.0.1 --token join1_…', 'join 10.0.0.1 --node-id n3 --token - < token.txt');
 }
 
-function joinTokenCommand(): Command {
+export function joinTokenCommand(): Command {
   return apiCommand('join-token', 'Print a join command with a new token')
     .addOption(
-      new Option('--ttl <time>', 'how long the token is valid')
-        .default(JOIN_TOKEN_TTL_MS, '1h')
-        .argParser(duration({ minMs: 1_000, maxMs: TTL_MAX_MS, unitMs: 1_000 })),
+      durationOption('--ttl <time>', 'how long the token is valid', JOIN_TOKEN_TTL_MS, {
+        minMs: 1_000,
+        maxMs: TTL_MAX_MS,
+        unitMs: 1_000,
+      }),
     )
     .addOption(new Option('--revoke', 'revoke all join tokens instead; members are not affected').conflicts('ttl'))
-    .action(async ({ ttl, revoke }: { readonly ttl: number; readonly revoke?: boolean }, command: Command) => {
-      const { client, format } = apiContext(command);
+    .run(async ({ client, format }, { ttl, revoke }: { readonly ttl: number; readonly revoke?: boolean }) => {
       if (revoke === true) {
         const { body } = await client.call('DELETE /v1/join-tokens');
         return showDone(format, `revoked ${body.revoked} join token${body.revoked === 1 ? '' : 's'}`, body);
@@ -76,5 +66,5 @@ function joinTokenCommand(): Command {
       if (format === 'table') return showJoinCommand(body);
       return showDone(format, '', { member: body.api, token: formatJoinToken(body), expiresAt: body.expiresAt });
     })
-    .addHelpText('after', examples('join-token', 'join-token --ttl 10m --output json', 'join-token --revoke'));
+    .examples('join-token', 'join-token --ttl 10m --output json', 'join-token --revoke');
 }

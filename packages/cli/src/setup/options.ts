@@ -28,7 +28,7 @@ export interface JoinOptions extends SetupOptions {
   readonly witness?: boolean;
 }
 
-export function withSetupOptions(command: Command): Command {
+export function withSetupOptions<C extends Command>(command: C): C {
   const port = numberBetween(1, PORT_MAX);
   return command
     .option('--node-id <id>', 'name of this node (default: the host name)', validName)

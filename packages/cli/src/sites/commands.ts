@@ -1,10 +1,10 @@
 /** `flotilla sites` with its subcommands `drain` and `undrain`. */
-import { type Command, InvalidArgumentError, Option } from 'commander';
+import { type Command, InvalidArgumentError } from 'commander';
 import { EXIT, type SitesStatus } from '@flotilla/shared';
 import { CliError } from '../cli-error.ts';
 import { type ApiClient, explainOn } from '../client/index.ts';
-import { apiCommand, apiContext, duration } from '../command-base/index.ts';
-import { examples, FLOTILLA } from '../invocation.ts';
+import { apiCommand, durationOption, withSubcommands } from '../command-base/index.ts';
+import { FLOTILLA } from '../invocation.ts';
 import { showDone, showStep } from '../output/index.ts';
 import { follow } from './follow.ts';
 import { sitesText } from './text.ts';
@@ -25,23 +25,14 @@ interface DrainOptions extends WaitOptions {
   readonly below?: number;
 }
 
-export function registerSites(program: Command): void {
-  const sites = apiCommand('sites', 'Show the locations, which are clusters behind one DNS name, or evacuate one')
-    .action(async (_options, command: Command) => {
-      const { client, format } = apiContext(command);
+export function sitesCommand(): Command {
+  const sites = apiCommand('sites', 'Show the locations, which are clusters behind one DNS name, or evacuate one');
+  return withSubcommands(sites, drainCommand(), undrainCommand())
+    .run(async ({ client, format }) => {
       const status = await requireEndpoint(client);
       showDone(format, status.site === null ? NO_SITES : sitesText(status), status);
     })
-    .addHelpText('after', examples('sites', 'sites drain fra --reason "power work"', 'sites undrain fra'))
-    .enablePositionalOptions()
-    .addCommand(drainCommand())
-    .addCommand(undrainCommand())
-    // If a --server before the subcommand were ignored, the request would go to another cluster.
-    .hook('preSubcommand', (parent, subcommand) => {
-      for (const [name, value] of Object.entries(parent.opts<Record<string, unknown>>()))
-        if (parent.getOptionValueSource(name) === 'cli') subcommand.setOptionValueWithSource(name, value, 'cli');
-    });
-  program.addCommand(sites);
+    .examples('sites', 'sites drain fra --reason "power work"', 'sites undrain fra');
 }
 
 const requireEndpoint = (client: ApiClient): Promise<SitesStatus> =>
@@ -56,14 +47,16 @@ async function requireSite(client: ApiClient, site: string): Promise<void> {
     throw new CliError(EXIT.failure, `there is no location "${site}"; the locations are ${names.join(', ')}`);
 }
 
-const changeCommand = (name: string, description: string): Command =>
+const changeCommand = (name: string, description: string) =>
   apiCommand(name, description)
     .argument('<location>', 'name of the location; it need not be that of the queried cluster')
     .option('--no-wait', 'return as soon as the queried cluster has stored the change')
     .addOption(
-      new Option('--deadline <time>', 'time after which the command fails; the change stays in effect')
-        .default(DEADLINE_DEFAULT_MS, `${DEADLINE_DEFAULT_MS / 60_000}m`)
-        .argParser(duration()),
+      durationOption(
+        '--deadline <time>',
+        'time after which the command fails; the change stays in effect',
+        DEADLINE_DEFAULT_MS,
+      ),
     );
 
 function parseRate(text: string): number {
@@ -83,8 +76,7 @@ function drainCommand(): Command {
       'requests per second that may remain (default: 5 % of the rate before the drain, at least 1)',
       parseRate,
     )
-    .action(async (site: string, options: DrainOptions, command: Command) => {
-      const context = apiContext(command);
+    .run(async (context, site: string, options: DrainOptions) => {
       await requireSite(context.client, site);
       const { body } = await context.client.call('PUT /v1/sites/:name/drain', {
         params: { name: site },
@@ -96,19 +88,14 @@ function drainCommand(): Command {
       showStep(context.format, `${started}; to cancel: ${FLOTILLA} sites undrain ${site}`, body);
       if (options.wait) await follow(context, { ...options, site, isDrain: true }, options.deadline);
     })
-    .addHelpText(
-      'after',
-      `${examples('sites drain fra --reason "power work"', 'sites drain fra --below 20 --deadline 15m')}
-The command waits until all locations have confirmed, then for the TTL, then for the traffic to fall. It closes no
-connections. If you interrupt it, the location stays drained, and you can repeat the command.
-`,
-    );
+    .examples('sites drain fra --reason "power work"', 'sites drain fra --below 20 --deadline 15m')
+    .notes(`The command waits until all locations have confirmed, then for the TTL, then for the traffic to fall. It closes no
+connections. If you interrupt it, the location stays drained, and you can repeat the command.`);
 }
 
 function undrainCommand(): Command {
   return changeCommand('undrain', 'End the drain of a location, and show which names it serves')
-    .action(async (site: string, options: WaitOptions, command: Command) => {
-      const context = apiContext(command);
+    .run(async (context, site: string, options: WaitOptions) => {
       await requireSite(context.client, site);
       const { body } = await context.client.call('DELETE /v1/sites/:name/drain', {
         params: { name: site },
@@ -117,5 +104,5 @@ function undrainCommand(): Command {
       showStep(context.format, body.changed ? `ending the drain of ${site}` : `${site} has no drain to end`, body);
       if (options.wait) await follow(context, { site, isDrain: false }, options.deadline);
     })
-    .addHelpText('after', examples('sites undrain fra'));
+    .examples('sites undrain fra');
 }

@@ -1,4 +1,4 @@
 /** `flotilla sites`, and what `status` and `explain` show of the sites. */
-export { registerSites } from './commands.ts';
+export { sitesCommand } from './commands.ts';
 export { readSites } from './follow.ts';
 export { choiceText, sitesRow } from './text.ts';

@@ -2,8 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Command, Option } from 'commander';
 import { BUSIEST_MAX_COUNT, errorText, oneLine } from '@flotilla/shared';
-import { apiCommand, apiContext, duration, numberBetween, showAddresses } from '../command-base/index.ts';
-import { examples } from '../invocation.ts';
+import { apiCommand, durationOption, numberBetween, showAddresses } from '../command-base/index.ts';
 import { colors, type OutputFormat, remark, renderValue, sanitize, show, showDone } from '../output/index.ts';
 import { fittingRowsCount, omissions, renderClients, renderPaths } from './busiest-screen.ts';
 import { BusiestSource } from './busiest-source.ts';
@@ -44,33 +43,23 @@ interface Sources {
   readonly busiest: BusiestSource;
 }
 
-export function registerTop(program: Command): void {
-  program.addCommand(
-    apiCommand('top', 'Show live nodes, backends and traffic, or the busiest clients and paths')
-      .addOption(new Option('--clients', 'show the busiest clients').conflicts('paths'))
-      .option('--paths', 'show the busiest, slowest and most failing paths')
-      .option('--host <host>', 'count only requests for this host; implies --paths without --clients')
-      .option('--limit <n>', 'maximum number of clients or paths in each list', numberBetween(1, BUSIEST_MAX_COUNT))
-      .addOption(
-        new Option('--every <time>', 'refresh interval')
-          .default(EVERY_MS, '1s')
-          .argParser(duration({ minMs: EVERY_MIN_MS, maxMs: EVERY_MAX_MS })),
-      )
-      .option('--once', 'print once and exit')
-      .action(async (options: TopOptions, command: Command) => {
-        const context = apiContext(command);
-        const { client, clientOf, format } = context;
-        await showAddresses(context);
-        const sources = { cluster: new TopSource(client, clientOf), busiest: new BusiestSource(client, options.host) };
-        return options.once || format !== 'table' || !isLive()
-          ? print(sources, options, format)
-          : live(sources, options);
-      })
-      .addHelpText(
-        'after',
-        examples('top', 'top --clients', 'top --paths --host shop.example.com', 'top --once --server 10.0.0.1:7400'),
-      ),
-  );
+export function topCommand(): Command {
+  return apiCommand('top', 'Show live nodes, backends and traffic, or the busiest clients and paths')
+    .addOption(new Option('--clients', 'show the busiest clients').conflicts('paths'))
+    .option('--paths', 'show the busiest, slowest and most failing paths')
+    .option('--host <host>', 'count only requests for this host; implies --paths without --clients')
+    .option('--limit <n>', 'maximum number of clients or paths in each list', numberBetween(1, BUSIEST_MAX_COUNT))
+    .addOption(
+      durationOption('--every <time>', 'refresh interval', EVERY_MS, { minMs: EVERY_MIN_MS, maxMs: EVERY_MAX_MS }),
+    )
+    .option('--once', 'print once and exit')
+    .run(async (context, options: TopOptions) => {
+      const { client, clientOf, format } = context;
+      await showAddresses(context);
+      const sources = { cluster: new TopSource(client, clientOf), busiest: new BusiestSource(client, options.host) };
+      return options.once || format !== 'table' || !isLive() ? print(sources, options, format) : live(sources, options);
+    })
+    .examples('top', 'top --clients', 'top --paths --host shop.example.com', 'top --once --server 10.0.0.1:7400');
 }
 
 function firstScreen({ clients, paths, host }: TopOptions): Screen {

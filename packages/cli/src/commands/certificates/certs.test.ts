@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Command } from 'commander';
 import { expect, it, onTestFinished } from 'vitest';
-import { registerCerts } from './certs.ts';
+import { certsCommand } from './certs.ts';
 
 it('rotates the key file behind a symbolic link and keeps the link', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'flotilla-certs-'));
@@ -12,8 +12,7 @@ it('rotates the key file behind a symbolic link and keeps the link', async () =>
   const [file, link] = [join(directory, 'key.txt'), join(directory, 'link')];
   writeFileSync(file, 'old\n');
   symlinkSync(file, link);
-  const program = new Command();
-  registerCerts(program);
+  const program = new Command().addCommand(certsCommand());
   await program.parseAsync(['certs', 'key', link, '--rotate'], { from: 'user' });
   expect(readFileSync(file, 'utf8')).toMatch(/^\S{44}\nold\n$/);
   expect(readlinkSync(link)).toBe(file);

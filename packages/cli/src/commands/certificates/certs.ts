@@ -6,13 +6,14 @@ import { randomBytes } from 'node:crypto';
 import { existsSync, readdirSync, realpathSync, statSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { join, resolve } from 'node:path';
-import { Command, InvalidArgumentError, Option } from 'commander';
+import { type Command, InvalidArgumentError, Option } from 'commander';
 import { errorText, EXIT } from '@flotilla/shared';
 import type { CertificateView } from '../../authority.ts';
+import { CliCommand } from '../../cli-command.ts';
 import { attempting, CliError } from '../../cli-error.ts';
-import { apiCommand, apiContext, localNodeIn, numberBetween } from '../../command-base/index.ts';
+import { apiCommand, localNodeIn, numberBetween } from '../../command-base/index.ts';
 import { filesOf, readText, refuseToOverwrite, SECRET_MODE, writeAtomically, writePair } from '../../files.ts';
-import { examples, FLOTILLA } from '../../invocation.ts';
+import { FLOTILLA } from '../../invocation.ts';
 import { OUTPUT_FORMATS, type OutputFormat, remark, renderList, renderRecord, show } from '../../output/index.ts';
 import { accountCommand } from './account.ts';
 import { listCommand, putCommand, renewCommand } from './listeners.ts';
@@ -40,9 +41,8 @@ interface IssueOptions {
   readonly force?: boolean;
 }
 
-export function registerCerts(program: Command): void {
-  const certs = new Command('certs')
-    .description('Manage certificates and keys')
+export function certsCommand(): Command {
+  return new CliCommand('certs', 'Manage certificates and keys')
     .addCommand(initCommand())
     .addCommand(issueCommand())
     .addCommand(showCommand())
@@ -52,17 +52,13 @@ export function registerCerts(program: Command): void {
     .addCommand(renewCommand())
     .addCommand(accountCommand())
     .addCommand(resealCommand())
-    .addHelpText(
-      'after',
-      examples(
-        'certs init',
-        'certs issue n1 --host 10.0.0.1 --host n1.internal',
-        'certs show',
-        'certs put shop fullchain.pem privkey.pem',
-        'certs list',
-      ),
+    .examples(
+      'certs init',
+      'certs issue n1 --host 10.0.0.1 --host n1.internal',
+      'certs show',
+      'certs put shop fullchain.pem privkey.pem',
+      'certs list',
     );
-  program.addCommand(certs);
 }
 
 /** Loaded lazily, because the X.509 library would slow down the start of every other command. */
@@ -74,8 +70,7 @@ const daysOption = (defaultDays: number): Option =>
   new Option('--days <n>', 'validity period in days').default(defaultDays).argParser(numberBetween(1, DAYS_MAX));
 
 function initCommand(): Command {
-  return new Command('init')
-    .description('Create a certificate authority for the cluster (ca.pem and ca-key.pem)')
+  return new CliCommand('init', 'Create a certificate authority for the cluster (ca.pem and ca-key.pem)')
     .addOption(directoryOption())
     .option('--name <name>', 'name of the CA', 'flotilla cluster CA')
     .addOption(daysOption(AUTHORITY_DAYS))
@@ -97,12 +92,11 @@ function initCommand(): Command {
         `Next, create a certificate for each node, for example:\n  ${FLOTILLA} certs issue n1 --host 10.0.0.1${inDirectory(dir)}`,
       );
     })
-    .addHelpText('after', examples('certs init', 'certs init --dir /secure/certs --days 1825'));
+    .examples('certs init', 'certs init --dir /secure/certs --days 1825');
 }
 
 function issueCommand(): Command {
-  return new Command('issue')
-    .description('Issue a node certificate for the API and for connections between nodes')
+  return new CliCommand('issue', 'Issue a node certificate for the API and for connections between nodes')
     .argument('<node>', 'node id, used as the common name', nodeId)
     .addOption(directoryOption())
     .option('--host <name>', 'host name or IP address of the node; can be repeated', addHost, [])
@@ -128,7 +122,7 @@ function issueCommand(): Command {
           (host.length === 0 ? `\nWithout --host, API clients can connect only by the name ${node}.` : ''),
       );
     })
-    .addHelpText('after', examples('certs issue n1 --host 10.0.0.1 --host n1.internal', 'certs issue n2 --days 90'));
+    .examples('certs issue n1 --host 10.0.0.1 --host n1.internal', 'certs issue n2 --days 90');
 }
 
 interface ShowOptions {
@@ -137,8 +131,7 @@ interface ShowOptions {
 }
 
 function showCommand(): Command {
-  return new Command('show')
-    .description('Show the names, expiry date and issuer of certificate files')
+  return new CliCommand('show', 'Show the names, expiry date and issuer of certificate files')
     .argument('[files...]', 'PEM files (default: all in the directory)')
     .addOption(directoryOption())
     .addOption(new Option('-o, --output <format>', 'output format').choices(OUTPUT_FORMATS).default('table'))
@@ -169,7 +162,7 @@ function showCommand(): Command {
         }),
       );
     })
-    .addHelpText('after', examples('certs show', 'certs show certs/n1.pem --output json'));
+    .examples('certs show', 'certs show certs/n1.pem --output json');
 }
 
 function certificateStatus({ isAuthority, trusted, daysLeft }: CertificateView): string {
@@ -180,8 +173,7 @@ function certificateStatus({ isAuthority, trusted, daysLeft }: CertificateView):
 }
 
 function keyCommand(): Command {
-  return new Command('key')
-    .description('Create a key that encrypts stored private keys (FLOTILLA_KEY_FILE)')
+  return new CliCommand('key', 'Create a key that encrypts stored private keys (FLOTILLA_KEY_FILE)')
     .argument('<file>', 'key file to create')
     .option('--rotate', 'add a new key to an existing file; the old keys are kept for decryption')
     .action((file: string, { rotate }: { readonly rotate?: boolean }) => {
@@ -198,20 +190,19 @@ function keyCommand(): Command {
           : 'Next, copy this file to every node and restart the nodes one by one. Keep a spare copy, separate from your backups.',
       );
     })
-    .addHelpText('after', examples('certs key /etc/flotilla/key.txt', 'certs key /etc/flotilla/key.txt --rotate'));
+    .examples('certs key /etc/flotilla/key.txt', 'certs key /etc/flotilla/key.txt --rotate');
 }
 
 function resealCommand(): Command {
   return apiCommand('reseal', 'Re-encrypt all private keys and secrets in the cluster with the newest key')
-    .action(async (_options, command: Command) => {
-      const { client, format } = apiContext(command);
+    .run(async ({ client, format }) => {
       const { body } = await client.call('POST /v1/certificates/reseal');
       const all = [...body.resealed, ...(body.resealedSecrets ?? []).map((name) => `secret ${name}`)];
       if (body.resealedAcmeKeys) all.push(`${body.resealedAcmeKeys} keys of ACME`);
       const names = all.length === 0 ? '(none; all use this key)' : all.join(', ');
       show(renderRecord(format, body, Object.entries({ key: body.keyId ?? '(none)', 're-encrypted': names })));
     })
-    .addHelpText('after', examples('certs reseal'));
+    .examples('certs reseal');
 }
 
 function certificatesIn(directory: string): string[] {

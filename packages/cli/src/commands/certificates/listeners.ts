@@ -12,15 +12,17 @@ import {
 } from '@flotilla/shared/runtime';
 import { CliError } from '../../cli-error.ts';
 import { type ApiClient, joinQueries } from '../../client/index.ts';
-import { apiCommand, apiContext, waitOption } from '../../command-base/index.ts';
+import { apiCommand, waitOption } from '../../command-base/index.ts';
 import { readText } from '../../files.ts';
 import { confirmAffected, type GuardOptions, guardQuery, showWritten, withGuardOptions } from '../../guards/index.ts';
-import { examples, FLOTILLA } from '../../invocation.ts';
+import { FLOTILLA } from '../../invocation.ts';
 import { certificateText, remark, renderList, show, showDone, showStep, warn } from '../../output/index.ts';
 import { findCertificates } from './find.ts';
 
 const PRIVATE_KEY = /-----BEGIN ([A-Z]+ )?PRIVATE KEY-----[^-]+-----END ([A-Z]+ )?PRIVATE KEY-----/;
 const DAY_MS = 86_400_000;
+
+type PutOptions = GuardOptions & { readonly authority?: boolean; readonly yes?: boolean };
 
 export function putCommand(): Command {
   const put = apiCommand('put', 'Add or renew a listener certificate on all nodes')
@@ -30,34 +32,21 @@ export function putCommand(): Command {
     .option('-y, --yes', 'do not ask if apps use the certificate (implied without a terminal)')
     .addOption(waitOption());
   return withGuardOptions(put)
-    .action(
-      async (
-        target: string,
-        files: string[],
-        options: { authority?: boolean; yes?: boolean } & GuardOptions,
-        command: Command,
-      ) => {
-        const context = apiContext(command);
-        const { client } = context;
-        const { certPem, keyPem } = assemble(target, files, options.authority === true);
-        const name = target.includes('.') ? await renewedBy(client, target, certPem) : target;
-        const query = joinQueries({ wait: options.wait }, await guardQuery(client, options));
-        const request = { params: { name }, query, body: { name, certPem, keyPem } };
-        await confirmAffected(() => client.dryRun('PUT /v1/certificates/:name', request), options);
-        const { body } = await client.call('PUT /v1/certificates/:name', request);
-        await showWritten(
-          context,
-          `revision ${body.revision}: certificate ${name}: ${certificateText(certPem)}`,
-          body,
-          { ...options, item: `certificates.${name}` },
-        );
-        for (const { message } of body.warnings ?? []) warn(oneLine(message));
-      },
-    )
-    .addHelpText(
-      'after',
-      examples('certs put shop fullchain.pem privkey.pem', 'certs put shop shop.crt intermediate.crt shop.key'),
-    );
+    .run(async (context, target: string, files: string[], options: PutOptions) => {
+      const { client } = context;
+      const { certPem, keyPem } = assemble(target, files, options.authority === true);
+      const name = target.includes('.') ? await renewedBy(client, target, certPem) : target;
+      const query = joinQueries({ wait: options.wait }, await guardQuery(client, options));
+      const request = { params: { name }, query, body: { name, certPem, keyPem } };
+      await confirmAffected(() => client.dryRun('PUT /v1/certificates/:name', request), options);
+      const { body } = await client.call('PUT /v1/certificates/:name', request);
+      await showWritten(context, `revision ${body.revision}: certificate ${name}: ${certificateText(certPem)}`, body, {
+        ...options,
+        item: `certificates.${name}`,
+      });
+      for (const { message } of body.warnings ?? []) warn(oneLine(message));
+    })
+    .examples('certs put shop fullchain.pem privkey.pem', 'certs put shop shop.crt intermediate.crt shop.key');
 }
 
 /** A host selects only an upload for the same names, so that neither an order nor another host loses its certificate. */
@@ -124,8 +113,7 @@ async function listenersByCertificate(client: ApiClient): Promise<ReadonlyMap<st
 export function listCommand(): Command {
   return apiCommand('list', 'List the configured certificates with their expiry dates and CAs')
     .argument('[name]', 'show only this certificate, or those of this host or app')
-    .action(async (target: string | undefined, _options, command: Command) => {
-      const { client, format } = apiContext(command);
+    .run(async ({ client, format }, target: string | undefined) => {
       const { items } = await client.get('GET /v1/certificates');
       const users = await listenersByCertificate(client);
       // Versions without ACME lack the route.
@@ -161,14 +149,13 @@ export function listCommand(): Command {
           remark(oneLine(`${name}: the CA explains the renewal time at ${acme.explanationUrl}`));
       }
     })
-    .addHelpText('after', examples('certs list', 'certs list --output json'));
+    .examples('certs list', 'certs list --output json');
 }
 
 export function renewCommand(): Command {
   return apiCommand('renew', 'Order an ACME certificate now, for example after fixing the cause of a failure')
     .argument('<name>', 'name of the certificate, a host, or an app')
-    .action(async (target: string, _options, command: Command) => {
-      const { client, format } = apiContext(command);
+    .run(async ({ client, format }, target: string) => {
       const found = await findCertificates(client, target);
       const ordered = found.filter(({ acme }) => acme !== undefined);
       // For an upload that is named exactly, the API explains why it cannot be ordered.
@@ -183,7 +170,7 @@ export function renewCommand(): Command {
         print(format, `certificate ${name}: the next attempt is at ${body.attemptAt}; see certs list`, body);
       }
     })
-    .addHelpText('after', examples('certs renew shop', 'certs renew shop.example.com'));
+    .examples('certs renew shop', 'certs renew shop.example.com');
 }
 
 interface View {

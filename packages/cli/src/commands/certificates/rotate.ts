@@ -1,6 +1,6 @@
 /** `flotilla rotate`: replaces the credentials that all nodes share. The cluster keeps the phase; this command drives it. */
 import { createHash, randomBytes } from 'node:crypto';
-import { Argument, type Command, Option } from 'commander';
+import { Argument, type Command } from 'commander';
 import {
   type ApiResponse,
   CREDENTIAL_KINDS,
@@ -12,8 +12,14 @@ import {
 } from '@flotilla/shared';
 import { CliError } from '../../cli-error.ts';
 import { type ApiClient, isTransient } from '../../client/index.ts';
-import { apiCommand, apiContext, confirmOnTerminal, duration, findLocalNode } from '../../command-base/index.ts';
-import { examples, FLOTILLA } from '../../invocation.ts';
+import {
+  apiCommand,
+  type ApiContext,
+  confirmOnTerminal,
+  durationOption,
+  findLocalNode,
+} from '../../command-base/index.ts';
+import { FLOTILLA } from '../../invocation.ts';
 import { AUTHORITY_DAYS } from '../../limits.ts';
 import { type OutputFormat, remark, showDone, showStep } from '../../output/index.ts';
 import { Deadline, NotYet, waitFor } from '../../wait.ts';
@@ -42,35 +48,31 @@ const COMPLETED: Partial<Record<Rotation['phase'], string>> = {
 const AFTER_THEFT =
   'If a machine was stolen, also replace the private keys of your sites and the values of your secrets, which it could read. See docs/credentials.md.';
 
-export function registerRotate(program: Command): void {
-  program.addCommand(
-    apiCommand(
-      'rotate',
-      'Replace the encryption key, cluster secret, CA or admin token on all nodes, without an outage',
-    )
-      .addArgument(new Argument('[credential]', 'what to replace').choices([...CREDENTIAL_KINDS, 'all']))
-      .option('--external', 'change no files, but say what to change next; for Ansible and similar tools')
-      .option('--prepare', 'only distribute the new credential, so that API clients can get it before the switch')
-      .option('--remove-expired', 'start although nodes have expired; they cannot rejoin afterwards')
-      .option('--abort', 'end the unfinished rotation, and leave all files as they are')
-      .addOption(
-        new Option('--timeout <time>', 'how long each step waits for a member')
-          .default(TIMEOUT_DEFAULT_MS, '60s')
-          .argParser(duration()),
-      )
-      .option('-y, --yes', 'do not ask for confirmation')
-      .action(rotate)
-      .addHelpText(
-        'after',
-        `${examples('rotate key', 'rotate token --prepare', 'rotate secret --external', 'rotate all')}
-If the command is interrupted, or asks for a change and exits with 1, run it again. It continues where it stopped.
-`,
-      ),
-  );
+export function rotateCommand(): Command {
+  return apiCommand(
+    'rotate',
+    'Replace the encryption key, cluster secret, CA or admin token on all nodes, without an outage',
+  )
+    .addArgument(new Argument('[credential]', 'what to replace').choices([...CREDENTIAL_KINDS, 'all']))
+    .option('--external', 'change no files, but say what to change next; for Ansible and similar tools')
+    .option('--prepare', 'only distribute the new credential, so that API clients can get it before the switch')
+    .option('--remove-expired', 'start although nodes have expired; they cannot rejoin afterwards')
+    .option('--abort', 'end the unfinished rotation, and leave all files as they are')
+    .addOption(durationOption('--timeout <time>', 'how long each step waits for a member', TIMEOUT_DEFAULT_MS))
+    .option('-y, --yes', 'do not ask for confirmation')
+    .run(rotate)
+    .examples('rotate key', 'rotate token --prepare', 'rotate secret --external', 'rotate all')
+    .notes(
+      `If the command is interrupted, or asks for a change and exits with 1, run it again. It continues where it stopped.`,
+    );
 }
 
-async function rotate(kind: Kind | undefined, options: RotateOptions, command: Command): Promise<void> {
-  const { client, format } = apiContext(command);
+async function rotate(
+  { client, format }: ApiContext,
+  kind: Kind | undefined,
+  options: RotateOptions,
+  command: Command,
+): Promise<void> {
   if (options.abort === true) {
     const { body } = await client.call('DELETE /v1/rotation');
     return showDone(

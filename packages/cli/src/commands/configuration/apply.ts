@@ -3,10 +3,9 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import { EXIT } from '@flotilla/shared';
 import { type ApplyOptions, loadApplyApps, takeOverOption } from '../../apps/index.ts';
 import { CliError } from '../../cli-error.ts';
-import { apiCommand, duration, waitOption } from '../../command-base/index.ts';
+import { apiCommand, durationOption, waitOption } from '../../command-base/index.ts';
 import { hasApps, loadConfigSource, strictOption, withConfigSource } from '../../document/index.ts';
 import { withGuardOptions } from '../../guards/index.ts';
-import { examples } from '../../invocation.ts';
 import { CERTIFICATE_WAIT_MS } from '../../limits.ts';
 import { applyClusterFile, diffClusterFile } from './apply-cluster.ts';
 
@@ -36,9 +35,11 @@ export function applyCommand(): Command {
     )
     .addOption(takeOverOption())
     .addOption(
-      new Option('--timeout <time>', 'how long to wait for the certificates of apps; 0 does not wait')
-        .default(CERTIFICATE_WAIT_MS, '2m')
-        .argParser(duration()),
+      durationOption(
+        '--timeout <time>',
+        'how long to wait for the certificates of apps; 0 does not wait',
+        CERTIFICATE_WAIT_MS,
+      ),
     )
     .addOption(strictOption())
     .addOption(commitOption())
@@ -52,10 +53,13 @@ export function applyCommand(): Command {
       rejectAppOptions(file, command);
       return applyClusterFile(files, options, command);
     })
-    .addHelpText(
-      'after',
-      `${examples('apply shop.yaml', 'apply cluster.yaml --guard 60s', 'apply --yes - < cluster.yaml', 'apply --expand-env conf.d')}
-A file with the key \`app\` changes only that app. If that would undo the edits of others, it needs a confirmation, --merge or
+    .examples(
+      'apply shop.yaml',
+      'apply cluster.yaml --guard 60s',
+      'apply --yes - < cluster.yaml',
+      'apply --expand-env conf.d',
+    )
+    .notes(`A file with the key \`app\` changes only that app. If that would undo the edits of others, it needs a confirmation, --merge or
 --overwrite. A directory applies all its apps at once, and deletes none. Any other file is a cluster file.
 A cluster file saved with \`get config\` records its revision. If the configuration has changed since then, apply shows both
 sets of changes and offers to merge them. With --yes it fails instead, unless you add --merge or --overwrite.
@@ -66,9 +70,7 @@ The first line of a committed file is updated only in a shallow clone, or if you
 Renewed certificates, rotated secrets and backend states keep their current values, unless you edit them in the file or
 add --exact.
 With a guard, apply waits for its result unless you add --wait commit, and exits with 1 if the change is undone.
-If it finds no changes, it reports the result of the guards of the current configuration in the same way.
-`,
-    );
+If it finds no changes, it reports the result of the guards of the current configuration in the same way.`);
 }
 
 function rejectAppOptions(file: string, command: Command): void {
@@ -91,5 +93,5 @@ export function diffCommand(): Command {
       const diff = hasApps(files) ? (await loadApplyApps()).diffApps : diffClusterFile;
       await diff(files, options, command);
     })
-    .addHelpText('after', examples('diff shop.yaml', 'diff cluster.yaml'));
+    .examples('diff shop.yaml', 'diff cluster.yaml');
 }

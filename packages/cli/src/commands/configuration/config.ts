@@ -9,7 +9,6 @@ import { CliError } from '../../cli-error.ts';
 import { type ApiClient, joinQueries, LOCAL_READ, type Query } from '../../client/index.ts';
 import {
   apiCommand,
-  apiContext,
   type ApiContext,
   confirmOnTerminal,
   findBackend,
@@ -20,27 +19,12 @@ import {
 } from '../../command-base/index.ts';
 import { readOwned, revisionLine } from '../../document/index.ts';
 import { type GuardOptions, guardQuery, showWritten, whenDeleted, withGuardOptions } from '../../guards/index.ts';
-import { examples } from '../../invocation.ts';
 import { remark, remarkWarnings, renderValue, show } from '../../output/index.ts';
-import { applyCommand, diffCommand } from './apply.ts';
 import { reportHiddenRoute } from './hidden-route.ts';
-import { registerHistory } from './history.ts';
-import { rollbackCommand } from './rollback.ts';
 
 const WEIGHT_MAX = 1_000;
 /** The API's name syntax. Names are checked here because they become part of a URL path. */
 const NAME = /^[a-z0-9][a-z0-9-]{0,62}$/;
-
-export function registerConfig(program: Command): void {
-  program.addCommand(getCommand());
-  program.addCommand(applyCommand());
-  program.addCommand(diffCommand());
-  program.addCommand(deleteCommand());
-  program.addCommand(routeCommand());
-  program.addCommand(weightCommand());
-  registerHistory(program);
-  program.addCommand(rollbackCommand());
-}
 
 /** Converts `pools/api`, `pools api`, `backends api/b1` or `pools/api/backends/b1` to an API path. */
 function resourcePath(kind: string, name: string | undefined): string {
@@ -103,7 +87,7 @@ export function checkNames(names: readonly string[]): void {
   throw new CliError(EXIT.usage, `"${invalid}" is not a valid name: use up to 63 lowercase letters, digits and dashes`);
 }
 
-function getCommand(): Command {
+export function getCommand(): Command {
   return apiCommand('get', 'Show the configuration or part of it')
     .argument('<kind>', 'config, apps, listeners, routes, pools, backends, certificates or secrets')
     .argument(
@@ -114,8 +98,7 @@ function getCommand(): Command {
     .option('--revision <number>', 'show an earlier revision from `flotilla history` (config only)', wholeNumber)
     .option('--with-apps', 'include the routes, pools and certificates of apps, as JSON always does (config only)')
     .option('--omit-defaults', 'leave out fields that have their default value (config only)')
-    .action(async (kind: string, name: string | undefined, options: GetOptions, command: Command) => {
-      const context = apiContext(command);
+    .run(async (context, kind: string, name: string | undefined, options: GetOptions) => {
       const { client, format } = context;
       const app = appName(kind, name);
       if (app !== null) return getApp(context, app, options);
@@ -152,16 +135,13 @@ function getCommand(): Command {
       if (!isFullConfig && response.revision !== null && process.stderr.isTTY)
         remark(`# revision ${response.revision}`);
     })
-    .addHelpText(
-      'after',
-      examples(
-        'get config > cluster.yaml',
-        'get config --omit-defaults',
-        'get config --revision 42',
-        'get app shop > shop.yaml',
-        'get pools api',
-        'get backends api/b1 --output json',
-      ),
+    .examples(
+      'get config > cluster.yaml',
+      'get config --omit-defaults',
+      'get config --revision 42',
+      'get app shop > shop.yaml',
+      'get pools api',
+      'get backends api/b1 --output json',
     );
 }
 
@@ -179,15 +159,14 @@ async function showOrigin(client: ApiClient, revision: string | null, query: Que
   if (item !== undefined) show(revisionLine(item));
 }
 
-function deleteCommand(): Command {
+export function deleteCommand(): Command {
   const remove = apiCommand('delete', 'Delete an app, listener, route, pool, backend, certificate or secret')
     .argument('<kind>', 'apps, listeners, routes, pools, backends, certificates or secrets')
     .argument('<name>', 'resource name; for backends, POOL/ID; for routes, LISTENER/NAME; for apps, also a host')
     .option('-y, --yes', 'do not ask for confirmation (implied without a terminal)')
     .addOption(waitOption());
   return withGuardOptions(remove)
-    .action(async (kind: string, name: string, options: GuardOptions & { yes?: boolean }, command: Command) => {
-      const context = apiContext(command);
+    .run(async (context, kind: string, name: string, options: GuardOptions & { yes?: boolean }) => {
       const { client } = context;
       const app = appName(kind, name);
       if (app !== null) return (await loadOperateApp()).deleteApp(context, app, options);
@@ -203,10 +182,10 @@ function deleteCommand(): Command {
       const sentence = body.changed ? `revision ${body.revision}` : 'already deleted';
       await showWritten(context, sentence, body, { ...guarding, concerns });
     })
-    .addHelpText('after', examples('delete app shop', 'delete backends api/b3', 'delete listeners web'));
+    .examples('delete app shop', 'delete backends api/b3', 'delete listeners web');
 }
 
-function routeCommand(): Command {
+export function routeCommand(): Command {
   const put = apiCommand('route', 'Add or replace one route of a listener')
     .argument('<listener/name>', 'the listener, and the name of the route or its host if it has no name')
     .argument('<route>', 'the whole route, as YAML or JSON')
@@ -215,8 +194,7 @@ function routeCommand(): Command {
     .addOption(waitOption());
   type Options = GuardOptions & { readonly wait: string; readonly before?: string; readonly force?: true };
   return withGuardOptions(put)
-    .action(async (target: string, yaml: string, options: Options, command: Command) => {
-      const context = apiContext(command);
+    .run(async (context, target: string, yaml: string, options: Options) => {
       const { client } = context;
       const params = routeParams(target);
       const { wait, before, force } = options;
@@ -230,16 +208,15 @@ function routeCommand(): Command {
       await showWritten(context, body.changed ? `revision ${body.revision}` : 'no changes', body, guarding);
       if (before === undefined) await reportHiddenRoute(client, { ...params, isNew: body.created });
     })
-    .addHelpText('after', examples("route web/cart '{match: {pathPrefix: /cart}, pool: api}'"));
+    .examples("route web/cart '{match: {pathPrefix: /cart}, pool: api}'");
 }
 
-function weightCommand(): Command {
+export function weightCommand(): Command {
   return apiCommand('weight', 'Set the weight of a backend')
     .argument('<pool/backend>', 'backend, e.g. api/b1 or 10.0.0.11:8082', poolAndBackend)
     .argument('<weight>', '0 (no new requests) to 1000', numberBetween(0, WEIGHT_MAX))
     .addOption(waitOption())
-    .action(async (target: string, weight: number, options: { wait: string }, command: Command) => {
-      const context = apiContext(command);
+    .run(async (context, target: string, weight: number, options: { wait: string }) => {
       const params = backendParams(await findBackend(context.client, target));
       const { body } = await context.client.call('PATCH /v1/pools/:pool/backends/:name', {
         params,
@@ -253,7 +230,7 @@ function weightCommand(): Command {
         concerns: (pool) => pool === params.pool,
       });
     })
-    .addHelpText('after', examples('weight api/b1 50', 'weight api/b1 0   # no new requests to b1'));
+    .examples('weight api/b1 50', 'weight api/b1 0   # no new requests to b1');
 }
 
 /** Argument parser that requires the form POOL/BACKEND, or an address. */

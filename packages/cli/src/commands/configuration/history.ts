@@ -6,15 +6,10 @@ import type { Command } from 'commander';
 import type { AuditEntry, RevisionSummary } from '@flotilla/shared';
 import { findApp } from '../../apps/index.ts';
 import { type ApiClient, LOCAL_READ, type Query } from '../../client/index.ts';
-import { apiCommand, apiContext, numberBetween, parseWhen, wholeNumber } from '../../command-base/index.ts';
-import { examples, FLOTILLA } from '../../invocation.ts';
+import { apiCommand, numberBetween, parseWhen, wholeNumber } from '../../command-base/index.ts';
+import { FLOTILLA } from '../../invocation.ts';
 import { HISTORY_MAX_COUNT } from '../../limits.ts';
 import { type Column, renderList, renderRecord, renderValue, show } from '../../output/index.ts';
-
-export function registerHistory(program: Command): void {
-  program.addCommand(historyCommand());
-  program.addCommand(auditCommand());
-}
 
 interface JournalOptions {
   readonly by?: string;
@@ -24,7 +19,7 @@ interface JournalOptions {
   readonly local?: boolean;
 }
 
-function journalCommand(name: string, description: string): Command {
+function journalCommand(name: string, description: string) {
   return apiCommand(name, description)
     .option('--by <name>', 'show only changes made with this token name, e.g. alice')
     .option('--since <time>', 'show only changes since this time, e.g. 2h, 7d or 2026-01-31T09:00Z', parseWhen)
@@ -60,11 +55,10 @@ async function readHistory(client: ApiClient, app: string | undefined, options: 
   return { ...history, items: items.slice(0, options.limit) };
 }
 
-function historyCommand(): Command {
+export function historyCommand(): Command {
   return journalCommand('history', 'List configuration revisions, or show the changes in one revision')
     .argument('[revision]', 'revision to show; or the name or host of an app, to list its versions')
-    .action(async (target: string | undefined, options: JournalOptions, command: Command) => {
-      const { client, format } = apiContext(command);
+    .run(async ({ client, format }, target: string | undefined, options: JournalOptions) => {
       if (target === undefined || STARTS_LIKE_APP.test(target)) {
         const value = await readHistory(client, target, options);
         return show(renderList(format, { value, rows: value.items, columns: HISTORY_COLUMNS }));
@@ -90,7 +84,7 @@ function historyCommand(): Command {
         `${renderRecord(format, details, fields)}\n\n${changes}\n\nTo see the full configuration: ${FLOTILLA} get config --revision ${revision}`,
       );
     })
-    .addHelpText('after', examples('history', 'history --by alice --since 2h', 'history 42', 'history shop'));
+    .examples('history', 'history --by alice --since 2h', 'history 42', 'history shop');
 }
 
 const AUDIT_COLUMNS: readonly Column<AuditEntry>[] = [
@@ -108,15 +102,11 @@ function describeChange({ target, summary }: AuditEntry): string {
   return summary === '' || target === '' || summary.includes(target) ? summary || target : `${target}: ${summary}`;
 }
 
-function auditCommand(): Command {
+export function auditCommand(): Command {
   return journalCommand('audit', 'Show the audit trail: who changed what, and when')
-    .action(async (options: JournalOptions, command: Command) => {
-      const { client, format } = apiContext(command);
+    .run(async ({ client, format }, options: JournalOptions) => {
       const value = await client.get('GET /v1/audit', { query: queryOf(options) });
       show(renderList(format, { value, rows: value.items, columns: AUDIT_COLUMNS }));
     })
-    .addHelpText(
-      'after',
-      examples('audit', 'audit --by alice --since 2026-01-31 --until 2026-02-01', 'audit --output json'),
-    );
+    .examples('audit', 'audit --by alice --since 2026-01-31 --until 2026-02-01', 'audit --output json');
 }

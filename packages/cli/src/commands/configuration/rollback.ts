@@ -4,9 +4,8 @@ import { type DryRunResponse, EXIT } from '@flotilla/shared';
 import { appOption, loadOperateApp, type RollbackOptions, takeOverOption } from '../../apps/index.ts';
 import { CliError } from '../../cli-error.ts';
 import { type ApiClient, joinQueries, nullOn } from '../../client/index.ts';
-import { apiCommand, apiContext, confirm, waitOption, wholeNumber } from '../../command-base/index.ts';
+import { apiCommand, confirm, waitOption, wholeNumber } from '../../command-base/index.ts';
 import { confirmedApps, guardQuery, remarkAffected, showWritten, withGuardOptions } from '../../guards/index.ts';
-import { examples } from '../../invocation.ts';
 import { remark, remarkWarnings, show, showDone } from '../../output/index.ts';
 import { STARTS_LIKE_APP } from './history.ts';
 
@@ -39,8 +38,7 @@ export function rollbackCommand(): Command {
     .addOption(takeOverOption())
     .addOption(waitOption());
   return withGuardOptions(rollback)
-    .action(async (target: string | undefined, options: Options, command: Command) => {
-      const context = apiContext(command);
+    .run(async (context, target: string | undefined, options: Options) => {
       const namesApp = options.app === undefined && options.keepApps !== true && STARTS_LIKE_APP.test(target ?? '');
       const app = namesApp ? target : options.app;
       const revision = namesApp || target === undefined ? undefined : wholeNumber(target);
@@ -79,14 +77,10 @@ export function rollbackCommand(): Command {
       const result = { ...written, diff: preview.diff };
       await showWritten(context, `revision ${written.revision}: restored revision ${revision}`, result, guarding);
     })
-    .addHelpText(
-      'after',
-      `${examples('rollback 42', 'rollback 42 --keep-apps', 'rollback 42 --yes --exact', 'rollback --app shop')}
-Certificates, secrets and backend states (draining, maintenance) keep their current values unless you add --exact.
+    .examples('rollback 42', 'rollback 42 --keep-apps', 'rollback 42 --yes --exact', 'rollback --app shop')
+    .notes(`Certificates, secrets and backend states (draining, maintenance) keep their current values unless you add --exact.
 The apps return to that revision too. If that would open or close one, or remove a login that somebody else has added since,
-the rollback needs a decision: --keep-apps, --change-apps or --exact.
-`,
-    );
+the rollback needs a decision: --keep-apps, --change-apps or --exact.`);
 }
 
 interface Plan {

@@ -1,22 +1,19 @@
 /** `flotilla secrets set`. The commands `get`, `delete` and `apply` handle secrets like any other resource. */
 import { isatty } from 'node:tty';
-import { Command } from 'commander';
+import type { Command } from 'commander';
 import { EXIT } from '@flotilla/shared';
+import { CliCommand } from '../../cli-command.ts';
 import { CliError } from '../../cli-error.ts';
 import { joinQueries } from '../../client/index.ts';
 import { apiCommand, apiContext, waitOption } from '../../command-base/index.ts';
 import { readDocument } from '../../document/index.ts';
 import { confirmAffected, type GuardOptions, guardQuery, showWritten, withGuardOptions } from '../../guards/index.ts';
-import { examples } from '../../invocation.ts';
 import { checkNames } from './config.ts';
 
-export function registerSecrets(program: Command): void {
-  program.addCommand(
-    new Command('secrets')
-      .description('Store secrets for filters')
-      .addCommand(setCommand())
-      .addHelpText('after', examples('secrets set users --file users.htpasswd', 'get secrets', 'delete secrets users')),
-  );
+export function secretsCommand(): Command {
+  return new CliCommand('secrets', 'Store secrets for filters')
+    .addCommand(setCommand())
+    .examples('secrets set users --file users.htpasswd', 'get secrets', 'delete secrets users');
 }
 
 function setCommand(): Command {
@@ -48,12 +45,8 @@ function setCommand(): Command {
           item: `secrets.${name}`,
         });
       })
-      .addHelpText(
-        'after',
-        `${examples('secrets set users --file users.htpasswd', 'secrets set client-secret < secret.txt')}
-One line break at the end of the text is removed.
-`,
-      )
+      .examples('secrets set users --file users.htpasswd', 'secrets set client-secret < secret.txt')
+      .notes('One line break at the end of the text is removed.')
   );
 }
 

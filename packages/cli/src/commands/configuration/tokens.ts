@@ -1,10 +1,11 @@
 /** `flotilla tokens`: creates, lists and revokes the API tokens that are stored in the cluster's log. */
-import { Command, Option } from 'commander';
+import { type Command, Option } from 'commander';
 import { type ApiResponse, EXIT } from '@flotilla/shared';
+import { CliCommand } from '../../cli-command.ts';
 import { CliError } from '../../cli-error.ts';
 import { type CallOptions, explainOn } from '../../client/index.ts';
-import { apiCommand, apiContext, duration, readWithLocalFallback } from '../../command-base/index.ts';
-import { examples, FLOTILLA } from '../../invocation.ts';
+import { apiCommand, apiContext, type ApiContext, duration, readWithLocalFallback } from '../../command-base/index.ts';
+import { FLOTILLA } from '../../invocation.ts';
 import { type Column, localTime, remark, renderList, show, showDone, warn } from '../../output/index.ts';
 
 type Token = ApiResponse<'GET /v1/tokens'>['items'][number];
@@ -29,7 +30,7 @@ const COLUMNS: readonly Column<Token>[] = [
 
 const repeated = (text: string, earlier: readonly string[] = []): string[] => [...earlier, ...text.split(',')];
 
-export function registerTokens(program: Command): void {
+export function tokensCommand(): Command {
   const createCommand = apiCommand('create', 'Create a token, and print it once')
     .argument('<name>', 'name of the token in the audit trail')
     .addOption(
@@ -50,29 +51,23 @@ export function registerTokens(program: Command): void {
       duration({ minMs: 1_000, maxMs: LIFETIME_MAX_MS }),
     )
     .action(create)
-    .addHelpText(
-      'after',
-      examples(
-        'tokens create on-call --role operator --expires 90d',
-        'tokens create shop-ci --app shop --host shop.example.com --backends 10.0.1.0/24',
-      ),
+    .examples(
+      'tokens create on-call --role operator --expires 90d',
+      'tokens create shop-ci --app shop --host shop.example.com --backends 10.0.1.0/24',
     );
   const listCommand = apiCommand('list', 'List the tokens with their access, expiry and last use')
     .option('--local', 'use the state of the queried node, without asking the leader')
-    .action(list)
-    .addHelpText('after', examples('tokens list'));
+    .run(list)
+    .examples('tokens list');
   const revokeCommand = apiCommand('revoke', 'Revoke a token on all nodes, and end its open requests')
     .argument('<name>', 'name of the token')
-    .action(revoke)
-    .addHelpText('after', examples('tokens revoke shop-ci'));
-  program.addCommand(
-    new Command('tokens')
-      .description('Create, list and revoke API tokens')
-      .addCommand(createCommand)
-      .addCommand(listCommand)
-      .addCommand(revokeCommand)
-      .addHelpText('after', examples('tokens create on-call --role operator', 'tokens list', 'tokens revoke on-call')),
-  );
+    .run(revoke)
+    .examples('tokens revoke shop-ci');
+  return new CliCommand('tokens', 'Create, list and revoke API tokens')
+    .addCommand(createCommand)
+    .addCommand(listCommand)
+    .addCommand(revokeCommand)
+    .examples('tokens create on-call --role operator', 'tokens list', 'tokens revoke on-call');
 }
 
 function accessText({ role, scope }: Pick<Token, 'role' | 'scope'>): string {
@@ -103,8 +98,7 @@ async function create(name: string, options: CreateOptions, command: Command): P
   if (body.unconfirmed.length > 0) warn(`${body.unconfirmed.join(', ')} will accept it only after catching up`);
 }
 
-async function list(options: { local?: boolean }, command: Command): Promise<void> {
-  const context = apiContext(command);
+async function list(context: ApiContext, options: { local?: boolean }): Promise<void> {
   const read = (call: CallOptions) => context.client.call('GET /v1/tokens', call).catch(explainOldNode);
   const value = await readWithLocalFallback(read, '', options.local === true);
   show(renderList(context.format, { value, rows: value.items, columns: COLUMNS }));
@@ -114,8 +108,7 @@ async function list(options: { local?: boolean }, command: Command): Promise<voi
   for (const { id, error } of value.nodes) if (error !== null) warn(`the uses on ${id} are missing: ${error}`);
 }
 
-async function revoke(name: string, _options: unknown, command: Command): Promise<void> {
-  const { client, format } = apiContext(command);
+async function revoke({ client, format }: ApiContext, name: string): Promise<void> {
   const { body } = await client.call('DELETE /v1/tokens/:name', { params: { name } }).catch(explainOldNode);
   // After a typing error, the token that was meant still works, so this must not look like a success.
   if (!body.revoked)

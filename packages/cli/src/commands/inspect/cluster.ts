@@ -12,8 +12,14 @@ import {
 } from '@flotilla/shared';
 import { appArgument, appFields, findApp, usesPool } from '../../apps/index.ts';
 import { type ApiClient, LOCAL_READ, type MayLack, nullOn } from '../../client/index.ts';
-import { apiCommand, apiContext, type ApiContext, numberBetween, showAddresses } from '../../command-base/index.ts';
-import { examples, FLOTILLA } from '../../invocation.ts';
+import {
+  apiCommand,
+  type ApiContext,
+  numberBetween,
+  showAddresses,
+  withSubcommands,
+} from '../../command-base/index.ts';
+import { FLOTILLA } from '../../invocation.ts';
 import {
   type AddressSummary,
   backendName,
@@ -35,6 +41,7 @@ import {
   summarizeMembers,
 } from '../../output/index.ts';
 import { readSites, sitesRow } from '../../sites/index.ts';
+import { removeMemberCommand } from '../operations/members.ts';
 
 const field = <Row>(name: keyof Row & string, title: string = name): Column<Row> => ({
   title,
@@ -97,42 +104,34 @@ function phaseOf({ phase, fence = null }: MayLack<DrainStatus, 'fence'>): string
   return fence.healing ? 'healing' : 'fenced';
 }
 
-export function registerCluster(program: Command): void {
-  program.addCommand(statusCommand());
-  program.addCommand(
-    apiCommand('leader', 'Show the current leader')
-      .action(async (_options, command: Command) => {
-        const { client, format } = apiContext(command);
-        const leader = await client.get('GET /v1/leader');
-        show(renderRecord(format, leader, Object.entries(leader)));
-      })
-      .addHelpText('after', examples('leader', 'leader --output json | jq -r .id')),
-  );
-  program.addCommand(membersCommand());
-  program.addCommand(healthCommand());
-  program.addCommand(sessionsCommand());
+export function leaderCommand(): Command {
+  return apiCommand('leader', 'Show the current leader')
+    .run(async ({ client, format }) => {
+      const leader = await client.get('GET /v1/leader');
+      show(renderRecord(format, leader, Object.entries(leader)));
+    })
+    .examples('leader', 'leader --output json | jq -r .id');
 }
 
 const LOCAL_HELP = 'show the local state of the queried node, without asking the leader';
 
-function membersCommand(): Command {
-  return apiCommand('members', 'List the nodes of the cluster')
+export function membersCommand(): Command {
+  const members = apiCommand('members', 'List the nodes of the cluster');
+  return withSubcommands(members, removeMemberCommand())
     .option('--local', LOCAL_HELP)
-    .action(async (options: { local?: boolean }, command: Command) => {
-      const { client, format } = apiContext(command);
-      const members = await client.get('GET /v1/members', { query: options.local ? LOCAL_READ : {} });
-      const items = members.items.toSorted(compareIds);
-      show(renderList(format, { value: { ...members, items }, rows: items, columns: MEMBER_COLUMNS }));
+    .run(async ({ client, format }, options: { local?: boolean }) => {
+      const list = await client.get('GET /v1/members', { query: options.local ? LOCAL_READ : {} });
+      const items = list.items.toSorted(compareIds);
+      show(renderList(format, { value: { ...list, items }, rows: items, columns: MEMBER_COLUMNS }));
     })
-    .addHelpText('after', examples('members', 'members --output json'));
+    .examples('members', 'members --output json');
 }
 
-function healthCommand(): Command {
+export function healthCommand(): Command {
   return apiCommand('health', 'Show backend health and the check results of each observer')
     .addArgument(appArgument())
     .option('--local', LOCAL_HELP)
-    .action(async (target: string | undefined, options: { local?: boolean }, command: Command) => {
-      const context = apiContext(command);
+    .run(async (context, target: string | undefined, options: { local?: boolean }) => {
       const { client, format } = context;
       const query = options.local ? LOCAL_READ : {};
       const app = target === undefined ? null : await findApp(client, target, query);
@@ -141,7 +140,7 @@ function healthCommand(): Command {
       await showAddresses(context);
       show(renderList(format, { value: { ...health, items }, rows: items, columns: HEALTH_COLUMNS }));
     })
-    .addHelpText('after', examples('health', 'health shop', 'health --output json'));
+    .examples('health', 'health shop', 'health --output json');
 }
 
 /** Returns the table row for an external log store, or no row if the nodes store the log themselves. */
@@ -212,11 +211,10 @@ async function showAppStatus(context: ApiContext, target: string): Promise<void>
   if (health.length > 0) show(`\n${renderList(format, { value: null, rows: health, columns: HEALTH_COLUMNS })}`);
 }
 
-function statusCommand(): Command {
+export function statusCommand(): Command {
   return apiCommand('status', 'Show the state of a node and the cluster, or of an app')
     .addArgument(appArgument())
-    .action(async (app: string | undefined, _options, command: Command) => {
-      const context = apiContext(command);
+    .run(async (context, app: string | undefined) => {
       if (app !== undefined) return showAppStatus(context, app);
       const { client, format } = context;
       const status = await client.get('GET /v1/status');
@@ -263,27 +261,23 @@ function statusCommand(): Command {
       const rest = omitted === 0 ? '' : colors.dim(`\n… and ${omitted} more. To list all: ${FLOTILLA} members`);
       return show(`\n${renderList(format, { value: members, rows, columns: MEMBER_COLUMNS })}${rest}`);
     })
-    .addHelpText(
-      'after',
-      examples('status', 'status shop', 'status --server 127.0.0.1:7402', 'status --output json | jq .digest'),
-    );
+    .examples('status', 'status shop', 'status --server 127.0.0.1:7402', 'status --output json | jq .digest');
 }
 
 /** Maximum page size of the API. */
 const SESSIONS_MAX = 10_000;
 
-function sessionsCommand(): Command {
+export function sessionsCommand(): Command {
   return apiCommand('sessions', 'List sticky sessions')
     .option('--pool <name>', 'show only sessions in this pool')
     .option('--limit <n>', 'maximum number of results', numberBetween(1, SESSIONS_MAX), 100)
     .option('--cursor <cursor>', 'cursor from the previous page of results')
-    .action(async (options: { pool?: string; limit: number; cursor?: string }, command: Command) => {
-      const context = apiContext(command);
+    .run(async (context, options: { pool?: string; limit: number; cursor?: string }) => {
       const { client, format } = context;
       const { limit, pool, cursor } = options;
       const value = await client.get('GET /v1/sessions', { query: { limit, pool, cursor } });
       await showAddresses(context);
       show(renderList(format, { value, rows: value.items, columns: SESSION_COLUMNS }));
     })
-    .addHelpText('after', examples('sessions --pool api', 'sessions --pool api --limit 1000 --output json'));
+    .examples('sessions --pool api', 'sessions --pool api --limit 1000 --output json');
 }

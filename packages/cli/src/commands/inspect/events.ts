@@ -4,13 +4,13 @@ import { type ApiResponse, type JournalEntry, oneLine } from '@flotilla/shared';
 import { explainOn } from '../../client/index.ts';
 import {
   apiCommand,
-  apiContext,
+  type ApiContext,
   numberBetween,
-  type PeriodOptions,
   periodOf,
+  type PeriodOptions,
   showAddresses,
 } from '../../command-base/index.ts';
-import { examples, FLOTILLA } from '../../invocation.ts';
+import { FLOTILLA } from '../../invocation.ts';
 import { colors, duration, localTime, paintSeverity, remark, renderValue, show } from '../../output/index.ts';
 
 const SLACK_MS = 10_000;
@@ -22,24 +22,17 @@ const TOPIC_NAMES: Readonly<Record<string, string>> = {
   checks: 'health checks',
 };
 
-export function registerEvents(program: Command): void {
-  program.addCommand(
-    apiCommand('events', 'List the events, problems and changes of the past week')
-      .option('--since <time>', 'start of the period, e.g. 2h, 7d, 22:00 or 2026-01-31T09:00Z', '24h')
-      .option('--until <time>', 'end of the period (default: now)')
-      .option('--limit <n>', 'maximum number of results (default: 200)', numberBetween(1, 1_000))
-      .action(runEvents)
-      .addHelpText(
-        'after',
-        `${examples('events --since 12h', 'events --since 22:00 --until 06:00', 'events --since 7d --output json')}
-Times without a zone are in the zone of this machine. A date without a time is midnight in UTC.
-`,
-      ),
-  );
+export function eventsCommand(): Command {
+  return apiCommand('events', 'List the events, problems and changes of the past week')
+    .option('--since <time>', 'start of the period, e.g. 2h, 7d, 22:00 or 2026-01-31T09:00Z', '24h')
+    .option('--until <time>', 'end of the period (default: now)')
+    .option('--limit <n>', 'maximum number of results (default: 200)', numberBetween(1, 1_000))
+    .run(runEvents)
+    .examples('events --since 12h', 'events --since 22:00 --until 06:00', 'events --since 7d --output json')
+    .notes('Times without a zone are in the zone of this machine. A date without a time is midnight in UTC.');
 }
 
-async function runEvents(options: PeriodOptions & { readonly limit?: number }, command: Command): Promise<void> {
-  const context = apiContext(command);
+async function runEvents(context: ApiContext, options: PeriodOptions & { readonly limit?: number }): Promise<void> {
   const { client, format } = context;
   const period = periodOf(options);
   const query = { ...period, limit: options.limit };

@@ -13,8 +13,7 @@ import {
 import { remarkIfAppName } from '../../apps/index.ts';
 import { CliError } from '../../cli-error.ts';
 import { type ApiClient, LOCAL_READ, type MayLack } from '../../client/index.ts';
-import { apiCommand, apiContext, readWithLocalFallback, showAddresses } from '../../command-base/index.ts';
-import { examples } from '../../invocation.ts';
+import { apiCommand, readWithLocalFallback, showAddresses } from '../../command-base/index.ts';
 import {
   backendName,
   type ClusterLoad,
@@ -83,55 +82,49 @@ async function listenerByAddress(client: ApiClient, url: string, onPort: readonl
   );
 }
 
-export function registerExplain(program: Command): void {
-  program.addCommand(
-    apiCommand('explain', 'Show where a request would be sent, and why')
-      .argument('<url>', 'URL or path, e.g. http://example.com/api or /api')
-      .option(
-        '--listener <name>',
-        'listener that receives the request; if omitted, one that matches the URL is preferred',
-        'web',
-      )
-      .option('--local', 'use the state of the queried node, without asking the leader')
-      .option('--method <method>', 'request method', 'GET')
-      .option('--client <address>', 'IP address of the client')
-      .option('--header <name:value...>', 'request headers', [])
-      .action(async (url: string, options: Options, command: Command) => {
-        const context = apiContext(command);
-        const { client, format } = context;
-        const { host, path } = targetOf(url);
-        const isGiven = command.getOptionValueSource('listener') !== 'default';
-        const listener = isGiven ? options.listener : await listenerFor(client, url);
-        const query = new URLSearchParams({ listener, method: options.method, path });
-        if (host !== '') query.set('host', host);
-        if (options.client !== undefined) query.set('clientIp', options.client);
-        for (const header of options.header) query.append('header', header);
-        const routing = await readWithLocalFallback(
-          (call) => client.call('GET /v1/explain', call),
-          query.toString(),
-          options.local === true,
-        );
-        const explanation = await withLoad(client, routing, listener);
-        await remarkIfAppName(client, host);
-        await showAddresses(context);
-        const lines = [
-          ...blockLines(explanation),
-          ...steeringLines(explanation),
-          renderExplanation(listener, explanation),
-        ];
-        if (explanation.cache !== undefined) lines.push(`cache of listener ${listener}: ${explanation.cache}`);
-        if (explanation.uncounted.length > 0) lines.push(`OPEN and QUEUE exclude ${nodesText(explanation.uncounted)}`);
-        showDone(format, lines.join('\n'), explanation);
-      })
-      .addHelpText(
-        'after',
-        examples(
-          'explain http://example.com/api',
-          'explain /login --client 10.0.0.9 --header x-user:alice',
-          'explain /login --output json',
-        ),
-      ),
-  );
+export function explainCommand(): Command {
+  return apiCommand('explain', 'Show where a request would be sent, and why')
+    .argument('<url>', 'URL or path, e.g. http://example.com/api or /api')
+    .option(
+      '--listener <name>',
+      'listener that receives the request; if omitted, one that matches the URL is preferred',
+      'web',
+    )
+    .option('--local', 'use the state of the queried node, without asking the leader')
+    .option('--method <method>', 'request method', 'GET')
+    .option('--client <address>', 'IP address of the client')
+    .option('--header <name:value...>', 'request headers', [])
+    .run(async (context, url: string, options: Options, command: Command) => {
+      const { client, format } = context;
+      const { host, path } = targetOf(url);
+      const isGiven = command.getOptionValueSource('listener') !== 'default';
+      const listener = isGiven ? options.listener : await listenerFor(client, url);
+      const query = new URLSearchParams({ listener, method: options.method, path });
+      if (host !== '') query.set('host', host);
+      if (options.client !== undefined) query.set('clientIp', options.client);
+      for (const header of options.header) query.append('header', header);
+      const routing = await readWithLocalFallback(
+        (call) => client.call('GET /v1/explain', call),
+        query.toString(),
+        options.local === true,
+      );
+      const explanation = await withLoad(client, routing, listener);
+      await remarkIfAppName(client, host);
+      await showAddresses(context);
+      const lines = [
+        ...blockLines(explanation),
+        ...steeringLines(explanation),
+        renderExplanation(listener, explanation),
+      ];
+      if (explanation.cache !== undefined) lines.push(`cache of listener ${listener}: ${explanation.cache}`);
+      if (explanation.uncounted.length > 0) lines.push(`OPEN and QUEUE exclude ${nodesText(explanation.uncounted)}`);
+      showDone(format, lines.join('\n'), explanation);
+    })
+    .examples(
+      'explain http://example.com/api',
+      'explain /login --client 10.0.0.9 --header x-user:alice',
+      'explain /login --output json',
+    );
 }
 
 /** Adds the current load to each backend. The explanation is useful without it, and old versions lack the route. */

@@ -3,7 +3,7 @@ import type { Command } from 'commander';
 import { type ApiResponse, groupProblems, oneLine, PROBLEM_SEVERITIES, worstSeverity } from '@flotilla/shared';
 import { CliError } from '../../cli-error.ts';
 import { apiCommand, apiContext, showAddresses } from '../../command-base/index.ts';
-import { examples, FLOTILLA } from '../../invocation.ts';
+import { FLOTILLA } from '../../invocation.ts';
 import { incompleteReason, type OutputFormat, problemsError, problemText, showDone } from '../../output/index.ts';
 
 const EXIT_CODES = { ok: 0, warning: 1, critical: 2, unknown: 3 } as const;
@@ -16,23 +16,19 @@ interface Options {
   readonly output: OutputFormat;
 }
 
-export function registerProblems(program: Command): void {
+export function problemsCommand(): Command {
   const command = apiCommand('problems', 'List what is wrong now, with an exit code for cron and Nagios')
     .option('-q, --quiet', 'print nothing if the exit code is 0')
     .action(runProblems)
-    .addHelpText(
-      'after',
-      `${examples('problems', 'problems --quiet', 'problems --output json')}
-Exit codes: 0 no problems or only planned work, 1 warnings, 2 critical problems, 3 unknown. The state is unknown after
-any error, and if the list is incomplete and has no critical problem.
-`,
-    );
+    .examples('problems', 'problems --quiet', 'problems --output json')
+    .notes(`Exit codes: 0 no problems or only planned work, 1 warnings, 2 critical problems, 3 unknown. The state is unknown after
+any error, and if the list is incomplete and has no critical problem.`);
   // Commander reports all usage errors through this method. Nagios would not understand their usual exit code.
   command.error = (message) => {
     showUnknown('table', message.replace(/^error: /, '').replaceAll('\n', ' '));
     throw new CliError(EXIT_CODES.unknown, `see ${FLOTILLA} problems --help`);
   };
-  program.addCommand(command);
+  return command;
 }
 
 async function runProblems({ quiet = false, output }: Options, command: Command): Promise<void> {

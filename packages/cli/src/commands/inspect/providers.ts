@@ -1,10 +1,10 @@
 /** `flotilla providers`: shows the providers and what was rejected, and removes the resources of one that is gone. */
-import { Command } from 'commander';
+import type { Command } from 'commander';
 import { EXIT, type ProviderStatus } from '@flotilla/shared';
+import { CliCommand } from '../../cli-command.ts';
 import { CliError } from '../../cli-error.ts';
 import { LOCAL_READ } from '../../client/index.ts';
 import { apiCommand, apiContext, confirm } from '../../command-base/index.ts';
-import { examples } from '../../invocation.ts';
 import { type Column, renderList, show, showDone } from '../../output/index.ts';
 import { checkNames } from '../configuration/config.ts';
 
@@ -33,21 +33,17 @@ function countsText(counts: ProviderStatus['resources']): string {
   return texts.toSorted().join(', ') || 'none';
 }
 
-export function registerProviders(program: Command): void {
-  program.addCommand(
-    new Command('providers')
-      .description('Show what Kubernetes and Docker have added, and what was rejected')
-      .addCommand(listCommand(), { isDefault: true })
-      .addCommand(removeCommand())
-      .addHelpText('after', examples('providers', 'providers remove kubernetes')),
-  );
+export function providersCommand(): Command {
+  return new CliCommand('providers', 'Show what Kubernetes and Docker have added, and what was rejected')
+    .addCommand(listCommand(), { isDefault: true })
+    .addCommand(removeCommand())
+    .examples('providers', 'providers remove kubernetes');
 }
 
 function listCommand(): Command {
   return apiCommand('list', 'Show the providers and their rejected resources (the default)')
     .option('--local', 'show the local state of the queried node, without asking the leader')
-    .action(async (options: { local?: boolean }, command: Command) => {
-      const { client, format } = apiContext(command);
+    .run(async ({ client, format }, options: { local?: boolean }) => {
       const value = await client.get('GET /v1/providers', { query: options.local ? LOCAL_READ : {} });
       if (format === 'table' && value.items.length === 0) return show(NO_PROVIDERS);
       const table = renderList(format, { value, rows: value.items, columns: COLUMNS });
@@ -55,7 +51,7 @@ function listCommand(): Command {
       if (format !== 'table' || rows.length === 0) return show(table);
       show(`${table.trimEnd()}\n\n${renderList(format, { value, rows, columns: REJECTED_COLUMNS })}`);
     })
-    .addHelpText('after', examples('providers list', 'providers list --output json'));
+    .examples('providers list', 'providers list --output json');
 }
 
 function removeCommand(): Command {
@@ -75,5 +71,5 @@ function removeCommand(): Command {
         throw new CliError(EXIT.failure, `there is no ${provider}; "flotilla providers" lists the names and nodes`);
       showDone(format, `${provider} removed, with ${body.removed} resource${body.removed === 1 ? '' : 's'}`, body);
     })
-    .addHelpText('after', examples('providers remove kubernetes', 'providers remove docker --node n2 --yes'));
+    .examples('providers remove kubernetes', 'providers remove docker --node n2 --yes');
 }

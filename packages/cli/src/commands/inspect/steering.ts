@@ -10,8 +10,7 @@ import {
 } from '@flotilla/shared';
 import { CliError } from '../../cli-error.ts';
 import { LOCAL_READ, type MayLack } from '../../client/index.ts';
-import { apiCommand, apiContext, duration } from '../../command-base/index.ts';
-import { examples } from '../../invocation.ts';
+import { apiCommand, durationOption } from '../../command-base/index.ts';
 import { type Column, compareIds, nodesText, type OutputFormat, remark, renderList, show } from '../../output/index.ts';
 import { Deadline, poll } from '../../wait.ts';
 
@@ -112,32 +111,24 @@ interface SteeringOptions {
   readonly timeout: number;
 }
 
-export function registerSteering(program: Command): void {
-  program.addCommand(
-    apiCommand('steering', 'Show virtual addresses and their holders, BGP sessions and DNS answers')
-      .option('--local', 'show the local state of the queried node, without asking the leader')
-      .addOption(
-        new Option('--wait', 'wait until every virtual address has a holder; exits with 1 if one has none').conflicts(
-          'local',
-        ),
-      )
-      .addOption(
-        new Option('--timeout <time>', 'how long --wait may take')
-          .default(WAIT_DEFAULT_MS, '30s')
-          .argParser(duration()),
-      )
-      .action(async (options: SteeringOptions, command: Command) => {
-        const { client, format } = apiContext(command);
-        const value = await poll(() => client.get('GET /v1/steering', { query: options.local ? LOCAL_READ : {} }), {
-          until: ({ addresses }) =>
-            options.wait !== true || addresses.length === 0 || missingHolders(addresses) === null,
-          everyMs: WAIT_POLL_MS,
-          deadline: new Deadline(options.timeout),
-        });
-        showSteering(format, value);
-        const missing = options.wait === true ? missingHolders(value.addresses) : null;
-        if (missing !== null) throw new CliError(EXIT.failure, missing);
-      })
-      .addHelpText('after', examples('steering', 'steering --wait', 'steering --output json')),
-  );
+export function steeringCommand(): Command {
+  return apiCommand('steering', 'Show virtual addresses and their holders, BGP sessions and DNS answers')
+    .option('--local', 'show the local state of the queried node, without asking the leader')
+    .addOption(
+      new Option('--wait', 'wait until every virtual address has a holder; exits with 1 if one has none').conflicts(
+        'local',
+      ),
+    )
+    .addOption(durationOption('--timeout <time>', 'how long --wait may take', WAIT_DEFAULT_MS))
+    .run(async ({ client, format }, options: SteeringOptions) => {
+      const value = await poll(() => client.get('GET /v1/steering', { query: options.local ? LOCAL_READ : {} }), {
+        until: ({ addresses }) => options.wait !== true || addresses.length === 0 || missingHolders(addresses) === null,
+        everyMs: WAIT_POLL_MS,
+        deadline: new Deadline(options.timeout),
+      });
+      showSteering(format, value);
+      const missing = options.wait === true ? missingHolders(value.addresses) : null;
+      if (missing !== null) throw new CliError(EXIT.failure, missing);
+    })
+    .examples('steering', 'steering --wait', 'steering --output json');
 }

@@ -2,12 +2,12 @@
  * `flotilla trace`: shows matching requests from all nodes in real time, for a limited period. The results can be read
  * through any node until newer traces replace them.
  */
-import { type Command, InvalidArgumentError, Option } from 'commander';
+import { type Command, InvalidArgumentError } from 'commander';
 import { EXIT, type Trace } from '@flotilla/shared';
 import { CliError } from '../../cli-error.ts';
 import type { ApiClient } from '../../client/index.ts';
-import { apiCommand, apiContext, duration, showAddresses } from '../../command-base/index.ts';
-import { examples, FLOTILLA } from '../../invocation.ts';
+import { apiCommand, durationOption, showAddresses } from '../../command-base/index.ts';
+import { FLOTILLA } from '../../invocation.ts';
 import { TRACE_POLL_MS } from '../../limits.ts';
 import {
   colors,
@@ -34,38 +34,30 @@ interface Options {
   readonly end?: boolean;
 }
 
-export function registerTrace(program: Command): void {
-  program.addCommand(
-    apiCommand('trace', 'Show live requests on all nodes that match a client, path or request id')
-      .argument('[id]', 'id of an existing trace, to show its results', traceId)
-      .option('--client <address>', 'filter by client IP address or CIDR range')
-      .option('--path <prefix>', 'filter by path prefix')
-      .option('--request-id <id>', 'filter by the X-Request-Id that the client sends')
-      .addOption(
-        new Option('--duration <time>', 'how long the trace runs, up to 1h')
-          .default(DURATION_DEFAULT_MS, '5m')
-          .argParser(duration(DURATION_RANGE)),
-      )
-      .option('--detach', 'start the trace and exit')
-      .option('--end', 'end the trace with the given id')
-      .action(async (id: string | undefined, options: Options, command: Command) => {
-        const context = apiContext(command);
-        const { client, format } = context;
-        await showAddresses(context);
-        if (id === undefined) return startOrList(client, format, options);
-        if (options.end === true) return showDone(format, `ended ${id}`, await end(client, id));
-        return void (await print(client, format, id, new Map()));
-      })
-      .addHelpText(
-        'after',
-        examples(
-          'trace --client 203.0.113.7',
-          'trace --path /checkout --duration 30m --detach',
-          'trace                      list traces',
-          'trace 5f0c2a91             show the results of a trace',
-        ),
-      ),
-  );
+export function traceCommand(): Command {
+  return apiCommand('trace', 'Show live requests on all nodes that match a client, path or request id')
+    .argument('[id]', 'id of an existing trace, to show its results', traceId)
+    .option('--client <address>', 'filter by client IP address or CIDR range')
+    .option('--path <prefix>', 'filter by path prefix')
+    .option('--request-id <id>', 'filter by the X-Request-Id that the client sends')
+    .addOption(
+      durationOption('--duration <time>', 'how long the trace runs, up to 1h', DURATION_DEFAULT_MS, DURATION_RANGE),
+    )
+    .option('--detach', 'start the trace and exit')
+    .option('--end', 'end the trace with the given id')
+    .run(async (context, id: string | undefined, options: Options) => {
+      const { client, format } = context;
+      await showAddresses(context);
+      if (id === undefined) return startOrList(client, format, options);
+      if (options.end === true) return showDone(format, `ended ${id}`, await end(client, id));
+      return void (await print(client, format, id, new Map()));
+    })
+    .examples(
+      'trace --client 203.0.113.7',
+      'trace --path /checkout --duration 30m --detach',
+      'trace                      list traces',
+      'trace 5f0c2a91             show the results of a trace',
+    );
 }
 
 function traceId(text: string): string {

@@ -11,8 +11,7 @@ import {
   type ServerEvent,
   withQuery,
 } from '../../client/index.ts';
-import { apiCommand, apiContext, showAddresses, wholeNumber } from '../../command-base/index.ts';
-import { examples } from '../../invocation.ts';
+import { apiCommand, showAddresses, wholeNumber } from '../../command-base/index.ts';
 import { RETRY_PAUSE_MS } from '../../limits.ts';
 import { colors, eventText, remark, showStep } from '../../output/index.ts';
 import { Deadline, poll } from '../../wait.ts';
@@ -24,23 +23,20 @@ interface Options {
   readonly sessions?: boolean;
 }
 
-export function registerWatch(program: Command): void {
-  program.addCommand(
-    apiCommand('watch', 'Print changes as they happen, until Ctrl-C')
-      .option('--from <revision>', 'start after this revision', (text) => String(wholeNumber(text)))
-      .option('--sessions', 'include sticky sessions')
-      .action(async (options: Options, command: Command) => {
-        const context = apiContext(command);
-        const { client, format, retryForMs } = context;
-        await showAddresses(context);
-        const stop = new AbortController();
-        process.once('SIGINT', () => stop.abort());
-        process.stdout.once('error', () => stop.abort());
-        const print = (event: ServerEvent): void => showStep(format, lineOf(event), dataOf(event));
-        await follow({ client, retryForMs, signal: stop.signal, print }, options);
-      })
-      .addHelpText('after', examples('watch', 'watch --from 42 --output json')),
-  );
+export function watchCommand(): Command {
+  return apiCommand('watch', 'Print changes as they happen, until Ctrl-C')
+    .option('--from <revision>', 'start after this revision', (text) => String(wholeNumber(text)))
+    .option('--sessions', 'include sticky sessions')
+    .run(async (context, options: Options) => {
+      const { client, format, retryForMs } = context;
+      await showAddresses(context);
+      const stop = new AbortController();
+      process.once('SIGINT', () => stop.abort());
+      process.stdout.once('error', () => stop.abort());
+      const print = (event: ServerEvent): void => showStep(format, lineOf(event), dataOf(event));
+      await follow({ client, retryForMs, signal: stop.signal, print }, options);
+    })
+    .examples('watch', 'watch --from 42 --output json');
 }
 
 interface WatchContext {
@@ -58,11 +54,8 @@ async function follow({ client, retryForMs, signal, print }: WatchContext, optio
   const printEvents = async (): Promise<void> => {
     if (signal.aborted) return;
     try {
-      for await (const event of client.events(
-        withQuery('/v1/watch', { from, sessions: options.sessions }),
-        signal,
-        lastId,
-      )) {
+      const path = withQuery('/v1/watch', { from, sessions: options.sessions });
+      for await (const event of client.events(path, signal, lastId)) {
         reconnecting.restart(retryForMs);
         if (event.id !== '') {
           lastId = event.id;

@@ -8,7 +8,6 @@ import { canonicalIp, EXIT, isIpv6 } from '@flotilla/shared';
 import { CliError } from '../../cli-error.ts';
 import { LOCAL_READ } from '../../client/index.ts';
 import { apiCommand, apiContext } from '../../command-base/index.ts';
-import { examples } from '../../invocation.ts';
 import { type OutputFormat, remark, showDone } from '../../output/index.ts';
 
 /** Applied before the addresses are added. Otherwise the backend would briefly answer ARP requests for them. */
@@ -23,25 +22,23 @@ interface SetupOptions {
   readonly output: OutputFormat;
 }
 
-export function registerBackendSetup(program: Command): void {
-  program.addCommand(
-    apiCommand('backend-setup', 'Print or run the commands that prepare a backend for the kernel engine')
-      .argument('[address...]', 'virtual addresses (default: all virtual addresses of the cluster)', addAddress)
-      .option('--apply', 'run the commands on this machine (requires root)')
-      .action(async (given: readonly string[], { apply, output }: SetupOptions, command: Command) => {
-        const addresses = given.length > 0 ? given : await clusterAddresses(command);
-        const result = { addresses, commands: script(addresses), applied: apply === true };
-        if (apply !== true) {
-          showDone(output, result.commands.join('\n'), result);
-          remark('Run this as root on each backend, and again after every reboot.');
-          return;
-        }
-        const { status } = spawnSync('sh', ['-ec', result.commands.join('\n')], { stdio: 'inherit' });
-        if (status !== 0) throw new CliError(EXIT.failure, 'setup did not complete; run this command as root');
-        showDone(output, `this machine now accepts traffic for ${addresses.join(', ')}`, result);
-      })
-      .addHelpText('after', examples('backend-setup', 'backend-setup --apply 10.0.0.100')),
-  );
+export function backendSetupCommand(): Command {
+  return apiCommand('backend-setup', 'Print or run the commands that prepare a backend for the kernel engine')
+    .argument('[address...]', 'virtual addresses (default: all virtual addresses of the cluster)', addAddress)
+    .option('--apply', 'run the commands on this machine (requires root)')
+    .action(async (given: readonly string[], { apply, output }: SetupOptions, command: Command) => {
+      const addresses = given.length > 0 ? given : await clusterAddresses(command);
+      const result = { addresses, commands: script(addresses), applied: apply === true };
+      if (apply !== true) {
+        showDone(output, result.commands.join('\n'), result);
+        remark('Run this as root on each backend, and again after every reboot.');
+        return;
+      }
+      const { status } = spawnSync('sh', ['-ec', result.commands.join('\n')], { stdio: 'inherit' });
+      if (status !== 0) throw new CliError(EXIT.failure, 'setup did not complete; run this command as root');
+      showDone(output, `this machine now accepts traffic for ${addresses.join(', ')}`, result);
+    })
+    .examples('backend-setup', 'backend-setup --apply 10.0.0.100');
 }
 
 function addAddress(text: string, before: readonly string[] = []): string[] {

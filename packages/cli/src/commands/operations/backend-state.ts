@@ -1,10 +1,10 @@
 /** Changes the state of a backend, and waits until the nodes report the effect. */
 import { randomUUID } from 'node:crypto';
-import { Option } from 'commander';
+import type { Option } from 'commander';
 import { type BackendState, type BackendUsage, errorText, EXIT } from '@flotilla/shared';
 import { CliError } from '../../cli-error.ts';
 import { type ApiClient, hasErrorCode } from '../../client/index.ts';
-import { type ApiContext, duration, findBackend, showAddresses } from '../../command-base/index.ts';
+import { type ApiContext, durationOption, findBackend, showAddresses } from '../../command-base/index.ts';
 import { FLOTILLA } from '../../invocation.ts';
 import { DRAIN_POLL_MS, FAILOVER } from '../../limits.ts';
 import { remark, showDone, showStep, warn } from '../../output/index.ts';
@@ -15,9 +15,7 @@ import { LogLedger, readReleases } from './deploy/log-ledger.ts';
 const PROGRESS_EVERY_MS = 1_000;
 
 export function timeoutOption(description: string): Option {
-  return new Option('--timeout <time>', description)
-    .default(300_000, '5m')
-    .argParser(duration({ plausibleMinMs: 1_000 }));
+  return durationOption('--timeout <time>', description, 300_000, { plausibleMinMs: 1_000 });
 }
 
 export interface UsageWait {

@@ -15,9 +15,15 @@ import {
 } from '@flotilla/shared';
 import { CliError } from '../../cli-error.ts';
 import { explainOn } from '../../client/index.ts';
-import { apiCommand, apiContext, duration, numberBetween, readWithLocalFallback } from '../../command-base/index.ts';
+import {
+  apiCommand,
+  type ApiContext,
+  duration,
+  numberBetween,
+  readWithLocalFallback,
+} from '../../command-base/index.ts';
 import { readDocument } from '../../document/index.ts';
-import { examples, FLOTILLA } from '../../invocation.ts';
+import { FLOTILLA } from '../../invocation.ts';
 import { FAILOVER } from '../../limits.ts';
 import { remark, renderList, show, showDone, warn } from '../../output/index.ts';
 import { type Confirmation, nodesText, reportUnconfirmed } from './confirmation.ts';
@@ -27,45 +33,45 @@ const ADDRESSES_HELP = 'IP addresses or networks; - reads them from standard inp
 const PAGE_COUNT = 10_000;
 const NAMED_MAX_COUNT = 3;
 
-export function registerBlock(program: Command): void {
-  program.addCommand(
-    apiCommand('block', 'Refuse addresses or networks on all nodes for a time')
-      .argument('<address...>', ADDRESSES_HELP)
-      .requiredOption(
-        '--for <duration>',
-        'how long, such as 30m or 7d; a bare number means seconds',
-        duration({ minMs: BLOCK_MIN_MS, maxMs: BLOCK_MAX_MS, unitMs: 1_000 }),
-      )
-      .option('--reason <text>', 'note for the list and the audit trail', parseReason)
-      .option('--force', "also block trusted proxies, Docker's gateway, and networks wider than /16 (IPv6: /32)")
-      .action(block)
-      .addHelpText(
-        'after',
-        examples(
-          'block 203.0.113.7 --for 1h',
-          'block 2001:db8::/48 --for 7d --reason scraper',
-          'block - --for 1d < list.txt',
-        ),
-      ),
-  );
-  program.addCommand(
-    apiCommand('blocks', 'List blocked addresses and networks, newest first')
-      .argument('[address]', 'only blocks that overlap this address or network')
-      .option('--limit <n>', 'maximum number of blocks', numberBetween(1, BLOCKS_MAX_COUNT), 100)
-      .option('--local', 'use the state of the queried node, without asking the leader')
-      .action(listBlocks)
-      .addHelpText('after', examples('blocks', 'blocks 203.0.113.7', 'blocks --limit 100000 --output json')),
-  );
-  program.addCommand(
-    apiCommand('unblock', 'Lift blocks before they end')
-      .argument('<address...>', ADDRESSES_HELP)
-      .action(unblock)
-      .addHelpText('after', examples('unblock 203.0.113.7')),
-  );
+export function blockCommand(): Command {
+  return apiCommand('block', 'Refuse addresses or networks on all nodes for a time')
+    .argument('<address...>', ADDRESSES_HELP)
+    .requiredOption(
+      '--for <duration>',
+      'how long, such as 30m or 7d; a bare number means seconds',
+      duration({ minMs: BLOCK_MIN_MS, maxMs: BLOCK_MAX_MS, unitMs: 1_000 }),
+    )
+    .option('--reason <text>', 'note for the list and the audit trail', parseReason)
+    .option('--force', "also block trusted proxies, Docker's gateway, and networks wider than /16 (IPv6: /32)")
+    .run(block)
+    .examples(
+      'block 203.0.113.7 --for 1h',
+      'block 2001:db8::/48 --for 7d --reason scraper',
+      'block - --for 1d < list.txt',
+    );
 }
 
-async function block(texts: string[], options: { for: number; reason?: string; force?: boolean }, command: Command) {
-  const { client, format } = apiContext(command);
+export function blocksCommand(): Command {
+  return apiCommand('blocks', 'List blocked addresses and networks, newest first')
+    .argument('[address]', 'only blocks that overlap this address or network')
+    .option('--limit <n>', 'maximum number of blocks', numberBetween(1, BLOCKS_MAX_COUNT), 100)
+    .option('--local', 'use the state of the queried node, without asking the leader')
+    .run(listBlocks)
+    .examples('blocks', 'blocks 203.0.113.7', 'blocks --limit 100000 --output json');
+}
+
+export function unblockCommand(): Command {
+  return apiCommand('unblock', 'Lift blocks before they end')
+    .argument('<address...>', ADDRESSES_HELP)
+    .run(unblock)
+    .examples('unblock 203.0.113.7');
+}
+
+async function block(
+  { client, format }: ApiContext,
+  texts: string[],
+  options: { for: number; reason?: string; force?: boolean },
+) {
   const { for: ttlMs, reason = '', force } = options;
   const addresses = readAddresses(texts);
   const results = await inBatches(addresses, 'blocked', async (batch) => {
@@ -81,8 +87,7 @@ async function block(texts: string[], options: { for: number; reason?: string; f
   reportUnconfirmed(unconfirmed);
 }
 
-async function unblock(texts: string[], _options: unknown, command: Command) {
-  const { client, format } = apiContext(command);
+async function unblock({ client, format }: ApiContext, texts: string[]) {
   const results = await inBatches(readAddresses(texts), 'unblocked', async (addresses) => {
     return (await client.call('POST /v1/blocks/lift', { ...CALL, body: { addresses } })).body;
   });
@@ -107,8 +112,11 @@ async function unblock(texts: string[], _options: unknown, command: Command) {
     );
 }
 
-async function listBlocks(address: string | undefined, options: { limit: number; local?: boolean }, command: Command) {
-  const { client, format } = apiContext(command);
+async function listBlocks(
+  { client, format }: ApiContext,
+  address: string | undefined,
+  options: { limit: number; local?: boolean },
+) {
   const query = new URLSearchParams(address === undefined ? {} : { address: canonical(address) });
   const items: Block[] = [];
   let page: ApiResponse<'GET /v1/blocks'> | undefined;

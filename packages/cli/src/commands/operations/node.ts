@@ -3,7 +3,7 @@
  *
  * @entry `main.ts` loads only this file for a server, to keep the other commands out of memory.
  */
-import { Command, InvalidArgumentError, Option } from 'commander';
+import { type Command, InvalidArgumentError, Option } from 'commander';
 import {
   environmentName,
   flagName,
@@ -19,17 +19,13 @@ import {
 } from '@flotilla/node';
 import { errorText, EXIT, PORT_MAX } from '@flotilla/shared';
 import type { IssueRequest, PemPair } from '../../authority.ts';
+import { CliCommand } from '../../cli-command.ts';
 import { CliError } from '../../cli-error.ts';
-import { examples } from '../../invocation.ts';
 import { remark } from '../../output/terminal.ts';
 
-export function registerNode(program: Command): void {
-  program.addCommand(nodeCommand());
-  program.addCommand(backendCommand());
-}
-
-function nodeCommand(): Command {
-  const command = new Command('node').description(
+export function nodeCommand(): Command {
+  const command = new CliCommand(
+    'node',
     'Run a node. Flags override environment variables, which override flotilla.yaml.',
   );
   command.option('--config <file>', 'settings file (default: flotilla.yaml, if it exists)');
@@ -52,13 +48,10 @@ function nodeCommand(): Command {
       }
       process.exit(await runNode(resolved.settings, resolve, issue));
     })
-    .addHelpText(
-      'after',
-      examples(
-        'node --node-id n1',
-        'node --node-id n1 --peers n1=10.0.0.1:7500,n2=10.0.0.2:7500,n3=10.0.0.3:7500 \\\n      --raft-listen 10.0.0.1:7500 --cluster-secret-file secret',
-        'node --config /etc/flotilla/flotilla.yaml',
-      ),
+    .examples(
+      'node --node-id n1',
+      'node --node-id n1 --peers n1=10.0.0.1:7500,n2=10.0.0.2:7500,n3=10.0.0.3:7500 \\\n      --raft-listen 10.0.0.1:7500 --cluster-secret-file secret',
+      'node --config /etc/flotilla/flotilla.yaml',
     );
 }
 
@@ -95,9 +88,8 @@ interface BackendOptions {
   readonly stopOnStdinClose?: boolean;
 }
 
-function backendCommand(): Command {
-  return new Command('backend')
-    .description('Run a sample backend that echoes requests; POST /fail makes its health check fail')
+export function backendCommand(): Command {
+  return new CliCommand('backend', 'Run a sample backend that echoes requests; POST /fail makes its health check fail')
     .option('--id <id>', 'backend name to include in responses', 'b1')
     .addOption(
       new Option('--listen <host:port>', 'address to listen on')
@@ -107,7 +99,7 @@ function backendCommand(): Command {
     .option('--pid-file <file>', 'file to write the process id to')
     .option('--stop-on-stdin-close', 'stop when standard input closes')
     .action(runBackend)
-    .addHelpText('after', examples('backend --id b1 --listen 127.0.0.1:9101'));
+    .examples('backend --id b1 --listen 127.0.0.1:9101');
 }
 
 async function runBackend(options: BackendOptions): Promise<void> {

@@ -1,27 +1,24 @@
 /** `flotilla notify test`: has a node send a test message to the webhooks, and prints what each receiver did. */
-import { Command } from 'commander';
+import type { Command } from 'commander';
 import { EXIT } from '@flotilla/shared';
+import { CliCommand } from '../../cli-command.ts';
 import { CliError } from '../../cli-error.ts';
 import { hasErrorCode } from '../../client/index.ts';
 import { apiCommand, apiContext } from '../../command-base/index.ts';
-import { examples } from '../../invocation.ts';
 import { showDone } from '../../output/index.ts';
 
 /** A node waits up to 10 s for the receivers, and up to 20 s for a peer that does so. */
 const CALL = { repeatAfterMs: 25_000, skipsNotFound: true };
 
-export function registerNotify(program: Command): void {
+export function notifyCommand(): Command {
   const test = apiCommand('test', 'Send a test message, and fail unless every receiver accepts it')
     .argument('[secret]', 'test only the webhook whose URL is in this secret')
     .option('--from <node>', 'the node that sends (default: the leader)')
     .action(runTest)
-    .addHelpText('after', examples('notify test', 'notify test pager --from n2'));
-  program.addCommand(
-    new Command('notify')
-      .description('Test the webhooks that are notified of problems')
-      .addCommand(test)
-      .addHelpText('after', examples('notify test')),
-  );
+    .examples('notify test', 'notify test pager --from n2');
+  return new CliCommand('notify', 'Test the webhooks that are notified of problems')
+    .addCommand(test)
+    .examples('notify test');
 }
 
 async function runTest(secret: string | undefined, { from }: { from?: string }, command: Command): Promise<void> {

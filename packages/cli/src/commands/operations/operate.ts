@@ -6,7 +6,7 @@ import { attempting, CliError } from '../../cli-error.ts';
 import { type ApiClient, hasErrorCode, type MayLack, mayStop, stopText } from '../../client/index.ts';
 import { apiCommand, apiContext, duration, hasAddress, readWithLocalFallback } from '../../command-base/index.ts';
 import { replaceUserFile, SECRET_MODE } from '../../files.ts';
-import { examples, FLOTILLA } from '../../invocation.ts';
+import { FLOTILLA } from '../../invocation.ts';
 import { DRAIN_POLL_MS } from '../../limits.ts';
 import {
   colors,
@@ -22,20 +22,12 @@ import {
 import { poll } from '../../wait.ts';
 import { changeBackend, timeoutOption, type WaitOptions } from './backend-state.ts';
 
-export function registerOperate(program: Command): void {
-  program.addCommand(drainCommand());
-  program.addCommand(undrainCommand());
-  program.addCommand(maintenanceCommand());
-  program.addCommand(transferCommand());
-  program.addCommand(backupCommand());
-}
-
 /** Parses a drain duration. The API accepts up to one day. */
 export const drainMs = duration({ maxMs: 86_400_000, plausibleMinMs: 1_000 });
 
 const isBackend = (target: string): boolean => target.includes('/') || hasAddress(target);
 
-function drainCommand(): Command {
+export function drainCommand(): Command {
   return apiCommand('drain', 'Take a node or a backend out of service gracefully')
     .argument('<target>', 'node (n1) or backend (api/b1 or 10.0.0.11:8082)')
     .option(
@@ -80,7 +72,7 @@ function drainCommand(): Command {
       const sentence = `${target} is stopping. It remains a member. After you start it again, run: ${FLOTILLA} undrain ${target}`;
       showStep(format, sentence, stop.body);
     })
-    .addHelpText('after', examples('drain n2 --wait --reason "kernel update"', 'drain n2 --then-stop', 'drain api/b1'));
+    .examples('drain n2 --wait --reason "kernel update"', 'drain n2 --then-stop', 'drain api/b1');
 }
 
 /** Prints the drain phase and the number of remaining connections until the node is drained. */
@@ -122,7 +114,7 @@ interface DrainOptions extends WaitOptions {
   readonly force?: boolean;
 }
 
-function undrainCommand(): Command {
+export function undrainCommand(): Command {
   return apiCommand('undrain', 'Return a node or a backend to service')
     .argument('<target>', 'node (n1) or backend (api/b1 or 10.0.0.11:8082)')
     .option('--wait', 'wait until all nodes use the backend (backends only)')
@@ -135,7 +127,7 @@ function undrainCommand(): Command {
       if (result === null) showDone(format, `${target} has no drain to end`, { changed: false });
       else showDone(format, `${target} is no longer drained`, result.body);
     })
-    .addHelpText('after', examples('undrain n2', 'undrain api/b1 --wait'));
+    .examples('undrain n2', 'undrain api/b1 --wait');
 }
 
 /**
@@ -153,7 +145,7 @@ async function endDrain(client: ApiClient, id: string): Promise<{ readonly body:
   }
 }
 
-function maintenanceCommand(): Command {
+export function maintenanceCommand(): Command {
   return apiCommand('maintenance', 'Stop all requests to a backend or an app, including those of sticky sessions')
     .argument('[target]', 'backend (api/b1 or 10.0.0.11:8082) or host of an app')
     .addOption(appOption('respond to all requests of this app with 503 and a page').conflicts(['wait', 'timeout']))
@@ -175,26 +167,22 @@ function maintenanceCommand(): Command {
         return (await loadOperateApp()).setAppMaintenance(apiContext(command), name, end !== true);
       },
     )
-    .addHelpText(
-      'after',
-      examples(
-        'maintenance api/b1 --wait',
-        'maintenance api/b1 --end',
-        'maintenance --app shop',
-        'drain api/b1   # keeps its sessions',
-      ),
+    .examples(
+      'maintenance api/b1 --wait',
+      'maintenance api/b1 --end',
+      'maintenance --app shop',
+      'drain api/b1   # keeps its sessions',
     );
 }
 
-function transferCommand(): Command {
+export function transferCommand(): Command {
   return apiCommand('transfer', 'Transfer leadership to another node')
     .argument('[node]', 'new leader (default: the most up-to-date node)')
-    .action(async (node: string | undefined, _options, command: Command) => {
-      const { client, format } = apiContext(command);
+    .run(async ({ client, format }, node: string | undefined) => {
       const { body: leader } = await client.call('POST /v1/leader/transfer', { body: { to: node } });
       showDone(format, `${leader.id} is the leader (${leader.api})`, leader);
     })
-    .addHelpText('after', examples('transfer', 'transfer n3'));
+    .examples('transfer', 'transfer n3');
 }
 
 function omittedText({
@@ -210,7 +198,7 @@ function omittedText({
   return [counted(keysLeftOut - secretsCount, 'private key'), counted(secretsCount, 'secret')].flat().join(' and ');
 }
 
-function backupCommand(): Command {
+export function backupCommand(): Command {
   return apiCommand(
     'backup',
     'Save the state of the cluster: configuration, history, sessions, backend health, audit trail',
@@ -218,8 +206,7 @@ function backupCommand(): Command {
     .argument('<file>', 'file to write, or - for standard output')
     .option('--secrets', 'include private keys and secrets; keep the file secret')
     .option('--local', 'save the state of the queried node, without asking the leader')
-    .action(async (file: string, options: { secrets?: boolean; local?: boolean }, command: Command) => {
-      const { client, format } = apiContext(command);
+    .run(async ({ client, format }, file: string, options: { secrets?: boolean; local?: boolean }) => {
       const body = await readWithLocalFallback(
         (call) => client.call('GET /v1/backup', call),
         { secrets: options.secrets },
@@ -241,5 +228,5 @@ function backupCommand(): Command {
       const remedy = `for a restorable backup, run: ${FLOTILLA} backup ${file} --secrets`;
       return remark(colors.yellow(`saved to ${file} without ${keys}, so it cannot be restored; ${remedy}`));
     })
-    .addHelpText('after', examples('backup flotilla-backup.json', 'backup --secrets - | gpg -c > backup.gpg'));
+    .examples('backup flotilla-backup.json', 'backup --secrets - | gpg -c > backup.gpg');
 }

@@ -4,19 +4,16 @@ import { canonicalHost, EXIT } from '@flotilla/shared';
 import { remarkIfAppName } from '../../apps/index.ts';
 import { CliError } from '../../cli-error.ts';
 import { explainOn } from '../../client/index.ts';
-import { apiCommand, apiContext } from '../../command-base/index.ts';
-import { examples } from '../../invocation.ts';
+import { apiCommand, type ApiContext } from '../../command-base/index.ts';
 import { FAILOVER } from '../../limits.ts';
 import { remark, showDone, warn } from '../../output/index.ts';
 import { nodesText, reportUnconfirmed } from './confirmation.ts';
 
-export function registerPurge(program: Command): void {
-  program.addCommand(
-    apiCommand('purge', 'Remove stored responses from the cache of all nodes')
-      .argument('<host[/prefix]>', 'a host or *.NAME, optionally with the beginning of a path; or a URL')
-      .action(purge)
-      .addHelpText('after', examples('purge example.com', 'purge example.com/blog/', "purge '*.example.com'")),
-  );
+export function purgeCommand(): Command {
+  return apiCommand('purge', 'Remove stored responses from the cache of all nodes')
+    .argument('<host[/prefix]>', 'a host or *.NAME, optionally with the beginning of a path; or a URL')
+    .run(purge)
+    .examples('purge example.com', 'purge example.com/blog/', "purge '*.example.com'");
 }
 
 /** A purge concerns all schemes, ports and queries. A final `*` is how other caches write a prefix. */
@@ -28,8 +25,7 @@ export function parsePurgeTarget(text: string): { host: string; pathPrefix: stri
   return { host, pathPrefix: path.replace(/\*$/, '') || '/', hasQuery: query !== undefined };
 }
 
-async function purge(text: string, _options: unknown, command: Command): Promise<void> {
-  const { client, format } = apiContext(command);
+async function purge({ client, format }: ApiContext, text: string): Promise<void> {
   const { hasQuery, ...target } = parsePurgeTarget(text);
   const { body } = await client
     .call('POST /v1/cache/purge', { ...FAILOVER, skipsNotFound: true, body: target })

@@ -18,7 +18,7 @@ import {
   stopText,
 } from '../../client/index.ts';
 import { apiCommand, apiContext, wholeNumber } from '../../command-base/index.ts';
-import { examples, FLOTILLA } from '../../invocation.ts';
+import { FLOTILLA } from '../../invocation.ts';
 import { DRAIN_POLL_MS, RESTART_WAIT_MS, ROUTES_WAIT_MS } from '../../limits.ts';
 import { colors, remark, showStep } from '../../output/index.ts';
 import { Deadline, NotYet, waitFor } from '../../wait.ts';
@@ -60,44 +60,47 @@ If you installed a new version on the nodes, the running processes cannot find i
 processes one by one: ${FLOTILLA} drain ${id} --then-stop, start it from the new directory, ${FLOTILLA} undrain ${id}`;
 }
 
-export function registerRollingRestart(program: Command): void {
-  program.addCommand(
-    apiCommand('rolling-restart', 'Restart all nodes one by one, draining each first')
-      .option('--nodes <list>', 'nodes to restart, in order, e.g. n2,n3 (default: all, the leader last)')
-      .option('--parallel <n>', 'non-voters to restart at once (default: a tenth of the nodes)', wholeNumber)
-      .option(
-        '--propagation <time>',
-        'time for upstream load balancers or DNS to react (default: drainPropagationMs)',
-        drainMs,
-      )
-      .option('--deadline <time>', 'time after which remaining connections are closed (default: 30s)', drainMs)
-      .option('--reason <text>', 'reason to show to other operators', REASON_DEFAULT)
-      .option('--force', 'drain each node even if that leaves no ready node, no quorum or no BGP route')
-      .action(async (options: Options, command: Command) => {
-        if (options.parallel === 0) throw new CliError(EXIT.usage, '--parallel must be at least 1');
-        const { client, format } = apiContext(command);
-        const members = await membersOf(client);
-        const chosen = chosenNodes(members, options.nodes);
-        const unhealthy = members.filter((member) => !isHealthy(member)).map(({ id }) => id);
-        // The drains decide whether the cluster can spare a further node, unless --force turns their check off.
-        if (unhealthy.some((id) => options.force === true || chosen.includes(id))) {
-          const advice = 'repair that first, or name the others with --nodes and without --force';
-          throw new CliError(EXIT.failure, `not started: ${unhealthy.join(', ')} not ready; ${advice}`);
-        }
-        const report = (id: string, step: string): void => showStep(format, `${id}: ${step}`, { id, step });
-        const unchanged = await restartAll({ client, options, report, unhealthy }, chosen);
-        const sentence = options.nodes === undefined ? 'all nodes were restarted' : `restarted ${chosen.join(', ')}`;
-        showStep(format, sentence, { step: 'every node was restarted', nodes: chosen });
-        if (unchanged.length > 0) remark(colors.yellow(unchangedVersionWarning(unchanged)));
-      })
-      .addHelpText(
-        'after',
-        `
+export function rollingRestartCommand(): Command {
+  return apiCommand('rolling-restart', 'Restart all nodes one by one, draining each first')
+    .option('--nodes <list>', 'nodes to restart, in order, e.g. n2,n3 (default: all, the leader last)')
+    .option('--parallel <n>', 'non-voters to restart at once (default: a tenth of the nodes)', wholeNumber)
+    .option(
+      '--propagation <time>',
+      'time for upstream load balancers or DNS to react (default: drainPropagationMs)',
+      drainMs,
+    )
+    .option('--deadline <time>', 'time after which remaining connections are closed (default: 30s)', drainMs)
+    .option('--reason <text>', 'reason to show to other operators', REASON_DEFAULT)
+    .option('--force', 'drain each node even if that leaves no ready node, no quorum or no BGP route')
+    .action(async (options: Options, command: Command) => {
+      if (options.parallel === 0) throw new CliError(EXIT.usage, '--parallel must be at least 1');
+      const { client, format } = apiContext(command);
+      const members = await membersOf(client);
+      const chosen = chosenNodes(members, options.nodes);
+      const unhealthy = members.filter((member) => !isHealthy(member)).map(({ id }) => id);
+      // The drains decide whether the cluster can spare a further node, unless --force turns their check off.
+      if (unhealthy.some((id) => options.force === true || chosen.includes(id))) {
+        const advice = 'repair that first, or name the others with --nodes and without --force';
+        throw new CliError(EXIT.failure, `not started: ${unhealthy.join(', ')} not ready; ${advice}`);
+      }
+      const report = (id: string, step: string): void => showStep(format, `${id}: ${step}`, { id, step });
+      const unchanged = await restartAll({ client, options, report, unhealthy }, chosen);
+      const sentence = options.nodes === undefined ? 'all nodes were restarted' : `restarted ${chosen.join(', ')}`;
+      showStep(format, sentence, { step: 'every node was restarted', nodes: chosen });
+      if (unchanged.length > 0) remark(colors.yellow(unchangedVersionWarning(unchanged)));
+    })
+    .addHelpText(
+      'after',
+      `
 This reloads the code of each node from disk. The process, its pid and its environment stay the same. If the command is
-interrupted, run it again. To return a drained node to service: ${FLOTILLA} undrain n2
-${examples('rolling-restart', 'rolling-restart --propagation 10s --deadline 1m', 'rolling-restart --nodes n2,n3', 'rolling-restart --parallel 8')}`,
-      ),
-  );
+interrupted, run it again. To return a drained node to service: ${FLOTILLA} undrain n2`,
+    )
+    .examples(
+      'rolling-restart',
+      'rolling-restart --propagation 10s --deadline 1m',
+      'rolling-restart --nodes n2,n3',
+      'rolling-restart --parallel 8',
+    );
 }
 
 const membersOf = async (client: ApiClient): Promise<readonly MemberStatus[]> =>

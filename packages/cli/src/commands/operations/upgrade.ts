@@ -1,5 +1,5 @@
 /** `flotilla upgrade`: holds the feature level so that nodes can return to the previous version, and ends that hold. */
-import { Argument, Command, InvalidArgumentError } from 'commander';
+import { Argument, type Command, InvalidArgumentError } from 'commander';
 import {
   type ApiResponse,
   EXIT,
@@ -8,10 +8,11 @@ import {
   releaseOf,
   upgradeHoldLease,
 } from '@flotilla/shared';
+import { CliCommand } from '../../cli-command.ts';
 import { CliError } from '../../cli-error.ts';
 import { type ApiClient, explainOn, nullOn } from '../../client/index.ts';
-import { apiCommand, apiContext, confirmOnTerminal } from '../../command-base/index.ts';
-import { examples, FLOTILLA } from '../../invocation.ts';
+import { apiCommand, confirmOnTerminal } from '../../command-base/index.ts';
+import { FLOTILLA } from '../../invocation.ts';
 import { FAILOVER } from '../../limits.ts';
 import { remark, showDone } from '../../output/index.ts';
 import { isHeld } from './held-lock.ts';
@@ -23,20 +24,18 @@ const CALL = { repeatAfterMs: 20_000, skipsNotFound: true };
 const VERSIONS = [...HOLDABLE_VERSIONS.keys()];
 const HOLD_EXAMPLE = `upgrade hold ${RELEASED_LEVELS.at(-1)?.version}`;
 
-export function registerUpgrade(program: Command): void {
+export function upgradeCommand(): Command {
   const hold = apiCommand('hold', 'Keep the feature level, so that nodes can return to a version')
     .addArgument(new Argument('<version>', 'the version before the upgrade').choices(VERSIONS).argParser(parseVersion))
-    .action(async (version: string, _options, command: Command) => {
-      const { client, format } = apiContext(command);
+    .run(async ({ client, format }, version: string) => {
       const upgrade = (await requestHold(client, version)) ?? (await holdThroughOlderNode(client, version));
       const text = `held at feature level ${upgrade.featureLevel}: nodes can return to ${version} until you run ${FLOTILLA} upgrade finish`;
       showDone(format, text, upgrade);
     })
-    .addHelpText('after', examples(HOLD_EXAMPLE));
+    .examples(HOLD_EXAMPLE);
   const finish = apiCommand('finish', 'End the hold and enable the new features; this cannot be undone')
     .option('-y, --yes', 'do not ask for confirmation')
-    .action(async (options: { yes?: boolean }, command: Command) => {
-      const { client, format } = apiContext(command);
+    .run(async ({ client, format }, options: { yes?: boolean }) => {
       await confirmOnTerminal('Nodes cannot return to the previous version afterwards. Finish the upgrade?', options);
       const tooOld = 'the upgrade cannot be finished: the node runs 0.5.0 or earlier';
       const { body: upgrade } = await client
@@ -45,14 +44,11 @@ export function registerUpgrade(program: Command): void {
       const text = `finished: the cluster has feature level ${upgrade.featureLevel}`;
       showDone(format, text, upgrade);
     })
-    .addHelpText('after', examples('upgrade finish'));
-  program.addCommand(
-    new Command('upgrade')
-      .description('Hold an upgrade so that it can be undone, or finish it')
-      .addCommand(hold)
-      .addCommand(finish)
-      .addHelpText('after', examples(HOLD_EXAMPLE, 'upgrade finish')),
-  );
+    .examples('upgrade finish');
+  return new CliCommand('upgrade', 'Hold an upgrade so that it can be undone, or finish it')
+    .addCommand(hold)
+    .addCommand(finish)
+    .examples(HOLD_EXAMPLE, 'upgrade finish');
 }
 
 /** Also accepts a version as `members` prints it. */

@@ -1,14 +1,12 @@
 /** `flotilla voters`: sets how many members vote. */
 import { Argument, type Command } from 'commander';
-import { apiCommand, apiContext } from '../../command-base/index.ts';
+import { apiCommand } from '../../command-base/index.ts';
 import { showWritten, whenWritten } from '../../guards/index.ts';
-import { examples } from '../../invocation.ts';
 
-export function registerVoters(program: Command): void {
-  const voters = apiCommand('voters', 'Set how many nodes vote; the leader chooses them')
+export function votersCommand(): Command {
+  return apiCommand('voters', 'Set how many nodes vote; the leader chooses them')
     .addArgument(new Argument('<count>', 'stored as settings.voters').choices(['3', '5', '7', '9']))
-    .action(async (count: string, _options, command: Command) => {
-      const context = apiContext(command);
+    .run(async (context, count: string) => {
       const { client } = context;
       const { body: config, revision } = await client.call('GET /v1/config');
       const body = { ...config, settings: { ...config.settings, voters: Number(count) } };
@@ -16,6 +14,5 @@ export function registerVoters(program: Command): void {
       const written = await whenWritten(client, writing, Number(revision));
       await showWritten(context, `revision ${written.revision}: up to ${count} nodes will vote`, written, {});
     })
-    .addHelpText('after', examples('voters 5'));
-  program.addCommand(voters);
+    .examples('voters 5');
 }

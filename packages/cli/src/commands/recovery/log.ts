@@ -2,12 +2,12 @@
  * `flotilla log`: prints the Raft log from the disk of a stopped node, one entry per line. For a running cluster, use
  * `flotilla audit` or `flotilla history`.
  */
-import { Command, Option } from 'commander';
+import { type Command, Option } from 'commander';
 import { readStoredLog, type StoredLog } from '@flotilla/node';
 import { errorText, EXIT, oneLine } from '@flotilla/shared';
+import { CliCommand } from '../../cli-command.ts';
 import { CliError } from '../../cli-error.ts';
 import { requiredDataDir, wholeNumber } from '../../command-base/index.ts';
-import { examples } from '../../invocation.ts';
 import {
   colors,
   entryLine,
@@ -28,36 +28,31 @@ interface LogOptions {
   readonly output: OutputFormat;
 }
 
-export function registerLog(program: Command): void {
-  program.addCommand(
-    new Command('log')
-      .description('Print the log entries on the disk of a stopped node')
-      .option('--data-dir <dir>', 'data directory of the node, which must be stopped (required)')
-      .addOption(
-        new Option('--from <index>', 'first entry to print').default(0, 'the first on disk').argParser(wholeNumber),
-      )
-      .addOption(
-        new Option('--to <index>', 'last entry to print').default(Infinity, 'the last on disk').argParser(wholeNumber),
-      )
-      .addOption(
-        new Option('--limit <n>', 'print only this many entries from the end of the range')
-          .default(Infinity, 'all')
-          .argParser(wholeNumber),
-      )
-      .addOption(
-        new Option('-o, --output <format>', 'output format; json prints one complete entry per line')
-          .choices(OUTPUT_FORMATS)
-          .default('table'),
-      )
-      .action(log)
-      .addHelpText(
-        'after',
-        `\nThe output contains no private keys, secrets, session keys or credentials in headers.\n${examples(
-          'log --data-dir /var/lib/flotilla --limit 20',
-          'log --data-dir /var/lib/flotilla --from 1200 --to 1300 -o json | jq \'select(.content.author == "alice")\'',
-        )}`,
-      ),
-  );
+export function logCommand(): Command {
+  return new CliCommand('log', 'Print the log entries on the disk of a stopped node')
+    .option('--data-dir <dir>', 'data directory of the node, which must be stopped (required)')
+    .addOption(
+      new Option('--from <index>', 'first entry to print').default(0, 'the first on disk').argParser(wholeNumber),
+    )
+    .addOption(
+      new Option('--to <index>', 'last entry to print').default(Infinity, 'the last on disk').argParser(wholeNumber),
+    )
+    .addOption(
+      new Option('--limit <n>', 'print only this many entries from the end of the range')
+        .default(Infinity, 'all')
+        .argParser(wholeNumber),
+    )
+    .addOption(
+      new Option('-o, --output <format>', 'output format; json prints one complete entry per line')
+        .choices(OUTPUT_FORMATS)
+        .default('table'),
+    )
+    .action(log)
+    .addHelpText('after', `\nThe output contains no private keys, secrets, session keys or credentials in headers.`)
+    .examples(
+      'log --data-dir /var/lib/flotilla --limit 20',
+      'log --data-dir /var/lib/flotilla --from 1200 --to 1300 -o json | jq \'select(.content.author == "alice")\'',
+    );
 }
 
 async function log({ from, to, limit, output }: LogOptions, command: Command): Promise<void> {

@@ -2,12 +2,13 @@
  * `flotilla recover`: the last resort after a majority of disks is permanently lost. Works offline, on the data
  * directory of a stopped node.
  */
-import { Command } from 'commander';
+import type { Command } from 'commander';
 import { recoverDataDir } from '@flotilla/node';
 import { errorText, EXIT } from '@flotilla/shared';
+import { CliCommand } from '../../cli-command.ts';
 import { CliError } from '../../cli-error.ts';
 import { requiredDataDir } from '../../command-base/index.ts';
-import { examples, FLOTILLA } from '../../invocation.ts';
+import { FLOTILLA } from '../../invocation.ts';
 import { colors, remark, show } from '../../output/index.ts';
 
 const WARNING = `This creates a NEW cluster with ONE member from this data directory.
@@ -19,18 +20,16 @@ const WARNING = `This creates a NEW cluster with ONE member from this data direc
 const FENCED = `This node was fenced because its state differed from that of the others, so the recovered state may be WRONG.
 If another disk or a backup is left, use that instead. Otherwise check the configuration before the node gets traffic.`;
 
-export function registerRecover(program: Command): void {
-  program.addCommand(
-    new Command('recover')
-      .description('Last resort if a majority of disks is lost: create a new cluster from one data directory')
-      .option('--data-dir <dir>', 'data directory of the remaining node, which must be stopped (required)')
-      .option('--yes-i-lost-the-quorum', 'confirm that a majority of disks is lost permanently')
-      .action(recover)
-      .addHelpText(
-        'after',
-        `\n${WARNING}\n${examples('recover --data-dir /var/lib/flotilla/data --yes-i-lost-the-quorum')}`,
-      ),
-  );
+export function recoverCommand(): Command {
+  return new CliCommand(
+    'recover',
+    'Last resort if a majority of disks is lost: create a new cluster from one data directory',
+  )
+    .option('--data-dir <dir>', 'data directory of the remaining node, which must be stopped (required)')
+    .option('--yes-i-lost-the-quorum', 'confirm that a majority of disks is lost permanently')
+    .action(recover)
+    .addHelpText('after', `\n${WARNING}`)
+    .examples('recover --data-dir /var/lib/flotilla/data --yes-i-lost-the-quorum');
 }
 
 async function recover(options: { yesILostTheQuorum?: boolean }, command: Command): Promise<void> {

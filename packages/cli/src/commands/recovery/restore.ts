@@ -4,14 +4,15 @@
  */
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
-import { Command } from 'commander';
+import type { Command } from 'commander';
 import { configuredDataDir, restoreInto } from '@flotilla/node';
 import { DATA_FILES, errorText, EXIT } from '@flotilla/shared';
 import { blankJsonComments } from '@flotilla/shared/yaml';
+import { CliCommand } from '../../cli-command.ts';
 import { attempting, CliError } from '../../cli-error.ts';
 import { findLocalNode, localNodeIn } from '../../command-base/index.ts';
 import { readDocument } from '../../document/index.ts';
-import { examples, FLOTILLA } from '../../invocation.ts';
+import { FLOTILLA } from '../../invocation.ts';
 import { colors, remark, show } from '../../output/index.ts';
 
 type Backup = Parameters<typeof restoreInto>[1];
@@ -23,29 +24,23 @@ const DISPENSABLE_TABLES = new Set(['history', 'inputs', 'outcomes', 'ticketSecr
 /** Without them, a trial takes the real cluster's ports and addresses, and its old state becomes the latest backup. */
 const TRIAL_FLAGS = '--port-offset 20000 --backup-dir off';
 
-export function registerRestore(program: Command): void {
-  program.addCommand(
-    new Command('restore')
-      .description('Create the data directory of a new cluster from a backup')
-      .argument('<file>', 'a daily backup of a node, or a file created by `flotilla backup`')
-      .option(
-        '--data-dir <dir>',
-        'data directory to create; must be empty or missing (default: the dataDir of the node settings)',
-      )
-      .option(
-        '--config <file>',
-        'settings file of the node (default: flotilla.yaml, that of init or join, or /etc/flotilla/flotilla.yaml)',
-      )
-      .action(restore)
-      .addHelpText(
-        'after',
-        examples(
-          'restore backup.json',
-          'restore backup.json --data-dir ./restored',
-          'node --node-id n1 --data-dir ./restored',
-        ),
-      ),
-  );
+export function restoreCommand(): Command {
+  return new CliCommand('restore', 'Create the data directory of a new cluster from a backup')
+    .argument('<file>', 'a daily backup of a node, or a file created by `flotilla backup`')
+    .option(
+      '--data-dir <dir>',
+      'data directory to create; must be empty or missing (default: the dataDir of the node settings)',
+    )
+    .option(
+      '--config <file>',
+      'settings file of the node (default: flotilla.yaml, that of init or join, or /etc/flotilla/flotilla.yaml)',
+    )
+    .action(restore)
+    .examples(
+      'restore backup.json',
+      'restore backup.json --data-dir ./restored',
+      'node --node-id n1 --data-dir ./restored',
+    );
 }
 
 function dataDirOfNode(config: string | undefined): ReturnType<typeof configuredDataDir> {

@@ -7,45 +7,39 @@ import { once } from 'node:events';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { Command } from 'commander';
+import type { Command } from 'commander';
 import { EXIT } from '@flotilla/shared';
+import { CliCommand } from '../../cli-command.ts';
 import { CliError } from '../../cli-error.ts';
-import { examples, IS_CLONE } from '../../invocation.ts';
 import { show } from '../../output/index.ts';
 
 const CLONE = fileURLToPath(new URL('../../../../../', import.meta.url));
 const SIMULATOR = join(CLONE, 'packages/simulator/src/main.ts');
 const BENCHES = join(CLONE, 'bench');
 
-/** An installed package contains neither the simulator nor the benchmarks, so its help omits these commands. */
-export function registerDevelop(program: Command, isClone = IS_CLONE): void {
-  program.addCommand(
-    new Command('sim')
-      .description('Run the cluster simulator')
-      .argument('[arguments...]', '--seeds N, --seed S, --time 30s, --trace LINES, --plan, --shrink')
-      .allowUnknownOption()
-      .helpOption('-h, --help')
-      .action((args: string[]) => runScript([SIMULATOR, ...args]))
-      .addHelpText('after', examples('sim --seeds 200', 'sim --seed 43 --trace 200', 'sim --seed 43 --plan')),
-    { hidden: !isClone },
-  );
-  program.addCommand(
-    new Command('bench')
-      .description('List or run benchmarks')
-      .argument('[name]', 'benchmark to run; omit it to list all benchmarks')
-      .argument('[arguments...]', 'arguments passed to the benchmark')
-      .allowUnknownOption()
-      .action((name: string | undefined, args: string[]) => {
-        if (name === undefined) return show(listBenches());
-        const file = join(BENCHES, `${name}.ts`);
-        if (!/^[\w-]+$/.test(name) || !existsSync(file)) {
-          throw new CliError(EXIT.usage, `unknown benchmark ${name}; available:\n${listBenches()}`);
-        }
-        return runScript([file, ...args]);
-      })
-      .addHelpText('after', examples('bench', 'bench failover')),
-    { hidden: !isClone },
-  );
+export function simCommand(): Command {
+  return new CliCommand('sim', 'Run the cluster simulator')
+    .argument('[arguments...]', '--seeds N, --seed S, --time 30s, --trace LINES, --plan, --shrink')
+    .allowUnknownOption()
+    .helpOption('-h, --help')
+    .action((args: string[]) => runScript([SIMULATOR, ...args]))
+    .examples('sim --seeds 200', 'sim --seed 43 --trace 200', 'sim --seed 43 --plan');
+}
+
+export function benchCommand(): Command {
+  return new CliCommand('bench', 'List or run benchmarks')
+    .argument('[name]', 'benchmark to run; omit it to list all benchmarks')
+    .argument('[arguments...]', 'arguments passed to the benchmark')
+    .allowUnknownOption()
+    .action((name: string | undefined, args: string[]) => {
+      if (name === undefined) return show(listBenches());
+      const file = join(BENCHES, `${name}.ts`);
+      if (!/^[\w-]+$/.test(name) || !existsSync(file)) {
+        throw new CliError(EXIT.usage, `unknown benchmark ${name}; available:\n${listBenches()}`);
+      }
+      return runScript([file, ...args]);
+    })
+    .examples('bench', 'bench failover');
 }
 
 function listBenches(): string {

@@ -4,7 +4,7 @@ import { VERSION } from '@flotilla/node';
 import { errorText, EXIT, type MemberStatus, oneLine } from '@flotilla/shared';
 import { LOCAL_READ, UnreachableError } from '../../client/index.ts';
 import { apiCommand, apiContext, QUICK_READ_MS, quickRead } from '../../command-base/index.ts';
-import { examples, FLOTILLA } from '../../invocation.ts';
+import { FLOTILLA } from '../../invocation.ts';
 import {
   colors,
   type Column,
@@ -24,29 +24,23 @@ const COLUMNS: readonly Column<NodeVersion>[] = [
   { title: 'alive', get: ({ alive }) => alive },
 ];
 
-export function registerVersion(program: Command): void {
-  program.addCommand(
-    apiCommand('version', 'Show the version of this command and of each node')
-      .action(async ({ output }: { output: OutputFormat }, command: Command) => {
-        if (output === 'table') show(`flotilla ${VERSION}`);
-        const nodes = await readNodes(command).catch((error: unknown) => {
-          const reason = error instanceof UnreachableError ? error.message : oneLine(errorText(error));
-          remark(colors.dim(`The versions of the nodes are unknown: ${reason}`));
-          return null;
-        });
-        if (output !== 'table') show(renderValue(output, { version: VERSION, nodes }));
-        else if (nodes !== null) show(`\n${renderList(output, { value: nodes, rows: nodes, columns: COLUMNS })}`);
-        // A request to an unresponsive server would keep the process alive.
-        exitAfterOutput(EXIT.clean);
-      })
-      .addHelpText(
-        'after',
-        `${examples('version', 'version --output json | jq -r .version')}
-The exit code is 0 even if no node responds. Without --retry-for, the command waits at most ${QUICK_READ_MS / 1_000} s and does not retry.
-\`${FLOTILLA} --version\` contacts no node.
-`,
-      ),
-  );
+export function versionCommand(): Command {
+  return apiCommand('version', 'Show the version of this command and of each node')
+    .action(async ({ output }: { output: OutputFormat }, command: Command) => {
+      if (output === 'table') show(`flotilla ${VERSION}`);
+      const nodes = await readNodes(command).catch((error: unknown) => {
+        const reason = error instanceof UnreachableError ? error.message : oneLine(errorText(error));
+        remark(colors.dim(`The versions of the nodes are unknown: ${reason}`));
+        return null;
+      });
+      if (output !== 'table') show(renderValue(output, { version: VERSION, nodes }));
+      else if (nodes !== null) show(`\n${renderList(output, { value: nodes, rows: nodes, columns: COLUMNS })}`);
+      // A request to an unresponsive server would keep the process alive.
+      exitAfterOutput(EXIT.clean);
+    })
+    .examples('version', 'version --output json | jq -r .version')
+    .notes(`The exit code is 0 even if no node responds. Without --retry-for, the command waits at most ${QUICK_READ_MS / 1_000} s and does not retry.
+\`${FLOTILLA} --version\` contacts no node.`);
 }
 
 async function readNodes(command: Command): Promise<NodeVersion[]> {

@@ -16,7 +16,7 @@ import {
   showAddresses,
   wholeNumber,
 } from '../../../command-base/index.ts';
-import { examples, FLOTILLA } from '../../../invocation.ts';
+import { FLOTILLA } from '../../../invocation.ts';
 import { FAILOVER } from '../../../limits.ts';
 import { withProbeOptions } from '../../../releases/index.ts';
 import { report } from '../../../report.ts';
@@ -32,8 +32,8 @@ import { FORWARDED_SIGNALS, SIGNALLED } from '../lock-job.ts';
 
 const PARALLEL_MAX_COUNT = 64;
 
-export function registerDeploy(program: Command): void {
-  const deployCommand = apiCommand(
+export function deployCommand(): Command {
+  const command = apiCommand(
     'deploy',
     'Run a command for each server of a pool in turn, and stop if the new release is worse',
   )
@@ -61,18 +61,18 @@ export function registerDeploy(program: Command): void {
       'how long the new release must serve before the last old server goes (default: 15s if the pool has traffic)',
       duration({ plausibleMinMs: 1_000 }),
     );
-  program.addCommand(
-    withProbeOptions(deployCommand)
-      .addOption(new Option('--status', 'instead of deploying, list the deployments of the pool').conflicts('forget'))
-      .option('--forget', 'instead of deploying, end the problem of a failed deployment that you have repaired by hand')
-      .action(runDeploy)
-      .addHelpText(
-        'after',
-        `${examples('deploy api -- ./update.sh', 'deploy api --parallel 3 --probe /cart -- ./update.sh', `deploy api -- sh -c 'ssh $FLOTILLA_BACKEND_HOST systemctl restart app'`)}
-The command gets FLOTILLA_POOL, FLOTILLA_BACKEND, FLOTILLA_BACKEND_ADDRESS, FLOTILLA_BACKEND_HOST and FLOTILLA_BACKEND_PORT.
-`,
-      ),
-  );
+  return withProbeOptions(command)
+    .addOption(new Option('--status', 'instead of deploying, list the deployments of the pool').conflicts('forget'))
+    .option('--forget', 'instead of deploying, end the problem of a failed deployment that you have repaired by hand')
+    .action(runDeploy)
+    .examples(
+      'deploy api -- ./update.sh',
+      'deploy api --parallel 3 --probe /cart -- ./update.sh',
+      `deploy api -- sh -c 'ssh $FLOTILLA_BACKEND_HOST systemctl restart app'`,
+    )
+    .notes(
+      `The command gets FLOTILLA_POOL, FLOTILLA_BACKEND, FLOTILLA_BACKEND_ADDRESS, FLOTILLA_BACKEND_HOST and FLOTILLA_BACKEND_PORT.`,
+    );
 }
 
 async function runDeploy(
