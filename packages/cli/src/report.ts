@@ -3,7 +3,7 @@ import { CommanderError, InvalidArgumentError } from 'commander';
 import { EXIT, FlotillaError, oneLine } from '@flotilla/shared';
 import { inCliTerms } from './api-terms.ts';
 import { CliError } from './cli-error.ts';
-import { ApiError, UnknownOutcomeError, UnreachableError } from './client/index.ts';
+import { ApiError, UnreachableError } from './client/index.ts';
 import { colors, writeError } from './output/terminal.ts';
 
 /** Prints the error to standard error and returns the exit code. */
@@ -24,10 +24,6 @@ export function report(error: unknown): number {
   if (error instanceof UnreachableError) {
     printError(error.message);
     writeError(colors.dim('Set the API addresses with --server or FLOTILLA_SERVER.\n'));
-    return EXIT.unavailable;
-  }
-  if (error instanceof UnknownOutcomeError) {
-    printError(error.message);
     return EXIT.unavailable;
   }
   if (error instanceof CliError) {

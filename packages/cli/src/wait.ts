@@ -99,3 +99,11 @@ export function poll<T>(read: () => Promise<T> | T, { until, describe, ...waitin
   };
   return waitFor<T>(attempt, { ...waiting, onTimeout: () => last });
 }
+
+/** Returns a signal for Ctrl-C, and for the end of the pipe into which a command prints. */
+export function untilInterrupted(): AbortSignal {
+  const stop = new AbortController();
+  process.once('SIGINT', () => stop.abort());
+  process.stdout.once('error', () => stop.abort());
+  return stop.signal;
+}

@@ -1,9 +1,8 @@
 /** Applies or compares the files of apps. Only these apps change, unless a directory has parts of a cluster file too. */
-import type { Command } from 'commander';
 import { type AppDryRunResponse, type AppOutcome, EXIT, type Guard } from '@flotilla/shared';
 import { CliError } from '../cli-error.ts';
 import { type ApiClient, joinQueries } from '../client/index.ts';
-import { type ApiContext, apiContext, confirm } from '../command-base/index.ts';
+import { type ApiContext, confirm } from '../command-base/index.ts';
 import { type ConfigFiles, isAppFile, originOf, rejectWarnings } from '../document/index.ts';
 import {
   awaitVerdict,
@@ -39,7 +38,7 @@ interface Run {
   readonly query: string;
 }
 
-function readInput(files: ConfigFiles, options: Partial<ApplyOptions>): AppInput {
+function readInput(files: ConfigFiles, options: ApplyOptions): AppInput {
   const input = new AppInput(files, options.expandEnv);
   const option = options.merge ? '--merge' : options.commit === undefined ? null : '--commit';
   if (input.cluster !== null && option !== null)
@@ -91,8 +90,7 @@ function summaryOf(revision: number, apps: readonly AppOutcome[]): string {
   return [`revision ${revision}`, parts.join('; ')].filter((part) => part !== '').join(': ');
 }
 
-export async function applyApps(files: ConfigFiles, options: ApplyOptions, command: Command): Promise<void> {
-  const context = apiContext(command);
+export async function applyApps(context: ApiContext, files: ConfigFiles, options: ApplyOptions): Promise<void> {
   const { client, format } = context;
   const input = readInput(files, options);
   const query = joinQueries({ wait: options.wait }, await guardQuery(client, { ...options, changeApps: undefined }));
@@ -222,8 +220,11 @@ async function applyIssued({ context, input, options, query }: Run, ready: AppOu
   return { apps: planned.apps, ...written };
 }
 
-export async function diffApps(files: ConfigFiles, options: Partial<ApplyOptions>, command: Command): Promise<void> {
-  const { client, format } = apiContext(command);
+export async function diffApps(
+  { client, format }: ApiContext,
+  files: ConfigFiles,
+  options: ApplyOptions,
+): Promise<void> {
   const body = await preview(client, readInput(files, options), {});
   remarkAffected(body);
   const text = describe(body);

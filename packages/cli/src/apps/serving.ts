@@ -10,9 +10,8 @@ import {
 import { type App, covers, DEFAULT_PORTS, isForHost } from '@flotilla/shared/apps';
 import { type ApiClient, LOCAL_READ, nullOn } from '../client/index.ts';
 import { type ApiContext, showAddresses } from '../command-base/index.ts';
-import { backendLine, readBackends, waitForCertificate } from '../expose/reports.ts';
 import { FLOTILLA } from '../invocation.ts';
-import { backendDoubts, reportOutcome } from '../outcome/index.ts';
+import { backendDoubts, backendLine, readBackends, reportOutcome, waitForCertificate } from '../outcome/index.ts';
 import { isInService, printerOf, show } from '../output/index.ts';
 import { Deadline } from '../wait.ts';
 

@@ -32,9 +32,9 @@ export class UnreachableError extends Error {
 }
 
 /** A write was sent but no response arrived, so it may or may not have taken effect. */
-export class UnknownOutcomeError extends Error {
+export class UnknownOutcomeError extends CliError {
   constructor(message: string) {
-    super(`${message}; the change may have been applied, so check before you retry`);
+    super(EXIT.unavailable, `${message}; the change may have been applied, so check before you retry`);
     this.name = 'UnknownOutcomeError';
   }
 }

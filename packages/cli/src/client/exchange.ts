@@ -40,11 +40,7 @@ export function open(server: URL, request: ExchangeRequest, signal?: AbortSignal
 }
 
 /** Sends the request and reads the whole response. `timeoutMs` is an idle timeout. */
-export function exchange(
-  server: URL,
-  request: ExchangeRequest,
-  timeoutMs = RESPONSE_TIMEOUT_MS,
-): Promise<HttpResponse> {
+export function exchange(server: URL, request: ExchangeRequest, timeoutMs: number): Promise<HttpResponse> {
   const options = httpOptions(request, timeoutMs);
   return sendRequest(new URL(request.path, server), options).catch((error: unknown) => rethrow(error, server));
 }

@@ -10,16 +10,21 @@ import { readText } from '../files.ts';
 import { awaitVerdict, type GuardOptions, guardQuery, isKept, isRejected } from '../guards/index.ts';
 import { FLOTILLA } from '../invocation.ts';
 import { FIRST_CHECKS_POLL_MS } from '../limits.ts';
-import { backendDoubts, reportOutcome } from '../outcome/index.ts';
+import {
+  backendDoubts,
+  backendLine,
+  readBackends,
+  readIssued,
+  reportOutcome,
+  waitForCertificate,
+} from '../outcome/index.ts';
 import { renderDiff } from '../output/diff.ts';
 import { printerOf, showDone, warn } from '../output/index.ts';
 import { Deadline, poll } from '../wait.ts';
 import { checkApps } from './app-hosts.ts';
-import { backendLine, readBackends } from './backend-health.ts';
 import { failIfBroken } from './broken-site.ts';
 import { defaultHttpPort, type NodePorts, publishingAdvice, refuseUnpublished, siteUrl } from './client-ports.ts';
 import { editConfig } from './edit-config.ts';
-import { readIssued, waitForCertificate } from './order-progress.ts';
 import type { Site } from './place-site.ts';
 import { exposeSite, redirectSite, type SiteEdit } from './site.ts';
 import { unusedOptions } from './unused-options.ts';

@@ -9,6 +9,7 @@ import {
 } from '@flotilla/shared';
 import { type ApiClient, ApiError, LOCAL_READ } from '../client/index.ts';
 import { isInService } from '../output/index.ts';
+import { readBackends } from './backend-health.ts';
 
 const PAGE_TIMEOUT_MS = 2_000;
 const PROBED_MAX_COUNT = 4;
@@ -29,7 +30,7 @@ export interface Doubt {
  */
 export async function backendDoubts(client: ApiClient, names: ReadonlySet<string>): Promise<Map<string, Doubt>> {
   const { items: allPools } = await client.get('GET /v1/pools', { query: LOCAL_READ });
-  const { items: health } = await client.get('GET /v1/health', { query: LOCAL_READ });
+  const health = await readBackends(client);
   const used = Map.groupBy(
     health.filter((item) => item.verdict === 'up' && isInService(item)),
     ({ pool }) => pool,

@@ -5,9 +5,12 @@ import { FLOTILLA } from '../invocation.ts';
 import { FIRST_CHECKS_MS, FIRST_CHECKS_POLL_MS, FIRST_VERDICT_MAX_MS } from '../limits.ts';
 import { colors, describePoolsDown, isInService, remark, warn } from '../output/index.ts';
 import { poll } from '../wait.ts';
+import { readBackends } from './backend-health.ts';
 import { routedPools, switchedPools } from './switched-pools.ts';
 
 export { backendDoubts } from './backend-doubts.ts';
+export { backendLine, readBackends } from './backend-health.ts';
+export { readIssued, waitForCertificate } from './order-progress.ts';
 
 export interface Change {
   /** If the command changed nothing, this is the current revision, so a repeated command has the same result. */
@@ -88,7 +91,7 @@ async function awaitPools(client: ApiClient, { diff, concerns, waitMs }: Change)
   const { items } = await client.get('GET /v1/pools', { query: LOCAL_READ });
   const pools = items.filter(({ name }) => concerns?.(name) ?? true);
   const read = async (): Promise<PoolHealth[]> => {
-    const health = Map.groupBy((await client.get('GET /v1/health', { query: LOCAL_READ })).items, ({ pool }) => pool);
+    const health = Map.groupBy(await readBackends(client), ({ pool }) => pool);
     return pools.map((pool) => ({ pool, backends: health.get(pool.name) ?? [] }));
   };
   const isPending = (item: PoolHealth): boolean =>

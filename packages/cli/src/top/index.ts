@@ -54,9 +54,9 @@ export function topCommand(): Command {
     )
     .option('--once', 'print once and exit')
     .run(async (context, options: TopOptions) => {
-      const { client, clientOf, format } = context;
+      const { client, format } = context;
       await showAddresses(context);
-      const sources = { cluster: new TopSource(client, clientOf), busiest: new BusiestSource(client, options.host) };
+      const sources = { cluster: new TopSource(context), busiest: new BusiestSource(client, options.host) };
       return options.once || format !== 'table' || !isLive() ? print(sources, options, format) : live(sources, options);
     })
     .examples('top', 'top --clients', 'top --paths --host shop.example.com', 'top --once --server 10.0.0.1:7400');

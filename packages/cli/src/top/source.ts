@@ -1,6 +1,7 @@
 /** Collects the data for `flotilla top`: members and verdicts from one node, and status and metrics from every node. */
 import { cacheSummary, type MemberStatus, type NodeStatus } from '@flotilla/shared';
-import { type ApiClient, LOCAL_READ } from '../client/index.ts';
+import { LOCAL_READ } from '../client/index.ts';
+import type { ApiContext } from '../command-base/index.ts';
 import { type ClusterLoad, clusterLoads, observersText, uncountedNodes } from '../output/index.ts';
 import type { Busiest } from './busiest-screen.ts';
 import { Rates } from './rates.ts';
@@ -54,18 +55,15 @@ export interface TopView {
 }
 
 export class TopSource {
-  readonly #client: ApiClient;
-  readonly #clientOf: (api: string) => ApiClient;
+  readonly #context: ApiContext;
   readonly #rates = new Rates();
 
-  /** `clientOf` returns a client for a single node, which is used to read that node's metrics. */
-  constructor(client: ApiClient, clientOf: (api: string) => ApiClient) {
-    this.#client = client;
-    this.#clientOf = clientOf;
+  constructor(context: ApiContext) {
+    this.#context = context;
   }
 
   async read(): Promise<TopView> {
-    const client = this.#client;
+    const { client } = this.#context;
     const own = await client.call('GET /v1/status');
     const [members, health] = await Promise.all([
       client.get('GET /v1/members', { query: LOCAL_READ }),
@@ -115,13 +113,8 @@ export class TopSource {
 
   /** Reads the metrics of each member, skipping those that are unreachable. */
   async #counts(members: readonly MemberStatus[]): Promise<ReadonlyMap<string, readonly Sample[]>> {
-    const texts = await Promise.all(
-      members.map(({ api }) =>
-        this.#clientOf(api)
-          .text('/metrics')
-          .catch(() => null),
-      ),
-    );
+    const read = ({ api }: MemberStatus) => this.#context.clientOf(api).text('/metrics');
+    const texts = await Promise.all(members.map((member) => read(member).catch(() => null)));
     return new Map(members.flatMap(({ id }, at) => (texts[at] ? [[id, parseSamples(texts[at])] as const] : [])));
   }
 }

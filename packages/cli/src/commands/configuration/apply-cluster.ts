@@ -2,11 +2,10 @@
  * Applies or compares a file that holds the whole configuration. Changes made in the cluster since the file was saved
  * are shown, and are reverted only on request.
  */
-import type { Command } from 'commander';
 import { type ConfigDiff, errorText, EXIT, isSame, oneLine } from '@flotilla/shared';
 import type { ApplyOptions } from '../../apps/index.ts';
 import { type ApiClient, joinQueries, nullOn } from '../../client/index.ts';
-import { apiContext, confirm } from '../../command-base/index.ts';
+import { type ApiContext, confirm } from '../../command-base/index.ts';
 import {
   type ConfigFiles,
   NO_ORIGIN,
@@ -34,8 +33,7 @@ import { type Refusal, refusalError, refusalText } from './apply-refusals.ts';
 
 type Choices = Pick<ApplyOptions, 'yes' | 'merge' | 'overwrite' | 'exact' | 'force'>;
 
-export async function applyClusterFile(files: ConfigFiles, options: ApplyOptions, command: Command): Promise<void> {
-  const context = apiContext(command);
+export async function applyClusterFile(context: ApiContext, files: ConfigFiles, options: ApplyOptions): Promise<void> {
   const { client, format } = context;
   const proposal = await prepare(client, files, options);
   const { source, others, merge, decision } = proposal;
@@ -217,12 +215,8 @@ async function exactDiff(client: ApiClient, proposal: Proposal): Promise<ConfigD
   return (await client.dryRun('PUT /v1/config', request).catch(nullOn('INVALID_CONFIG')))?.diff ?? null;
 }
 
-export async function diffClusterFile(
-  files: ConfigFiles,
-  options: Partial<ApplyOptions>,
-  command: Command,
-): Promise<void> {
-  const { client, format } = apiContext(command);
+export async function diffClusterFile(context: ApiContext, files: ConfigFiles, options: ApplyOptions): Promise<void> {
+  const { client, format } = context;
   const proposal = await prepare(client, files, options);
   const { others } = proposal;
   await printConcurrentChanges(proposal, printerOf(format));

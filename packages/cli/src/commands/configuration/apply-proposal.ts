@@ -28,11 +28,7 @@ export interface Proposal extends Comparison {
   readonly hasApps: boolean;
 }
 
-export async function prepare(
-  client: ApiClient,
-  files: ConfigFiles,
-  options: Partial<ApplyOptions>,
-): Promise<Proposal> {
+export async function prepare(client: ApiClient, files: ConfigFiles, options: ApplyOptions): Promise<Proposal> {
   const { ConfigSource } = await loadConfigSource();
   const source = new ConfigSource(files, { expandEnv: options.expandEnv });
   const own = await source.canonical();

@@ -3,7 +3,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import { EXIT } from '@flotilla/shared';
 import { type ApplyOptions, loadApplyApps, takeOverOption } from '../../apps/index.ts';
 import { CliError } from '../../cli-error.ts';
-import { apiCommand, durationOption, waitOption } from '../../command-base/index.ts';
+import { apiCommand, apiContext, durationOption, waitOption } from '../../command-base/index.ts';
 import { hasApps, loadConfigSource, strictOption, withConfigSource } from '../../document/index.ts';
 import { withGuardOptions } from '../../guards/index.ts';
 import { CERTIFICATE_WAIT_MS } from '../../limits.ts';
@@ -49,9 +49,9 @@ export function applyCommand(): Command {
       const { readConfigFiles } = await loadConfigSource();
       // Scripts expect apply to exit with 1 for a file that cannot be parsed. For diff, 1 would mean differences.
       const files = readConfigFiles(file, 'BAD_REQUEST');
-      if (hasApps(files)) return (await loadApplyApps()).applyApps(files, options, command);
+      if (hasApps(files)) return (await loadApplyApps()).applyApps(apiContext(command), files, options);
       rejectAppOptions(file, command);
-      return applyClusterFile(files, options, command);
+      return applyClusterFile(apiContext(command), files, options);
     })
     .examples(
       'apply shop.yaml',
@@ -87,11 +87,11 @@ function rejectAppOptions(file: string, command: Command): void {
 export function diffCommand(): Command {
   return withConfigSource(apiCommand('diff', 'Show what apply would change; exits with 1 if file and cluster differ'))
     .addOption(commitOption())
-    .action(async (file: string, options: Partial<ApplyOptions>, command: Command) => {
+    .action(async (file: string, options: ApplyOptions, command: Command) => {
       const { readConfigFiles } = await loadConfigSource();
       const files = readConfigFiles(file);
       const diff = hasApps(files) ? (await loadApplyApps()).diffApps : diffClusterFile;
-      await diff(files, options, command);
+      await diff(apiContext(command), files, options);
     })
     .examples('diff shop.yaml', 'diff cluster.yaml');
 }

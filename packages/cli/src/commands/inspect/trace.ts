@@ -19,7 +19,7 @@ import {
   showDone,
   showStep,
 } from '../../output/index.ts';
-import { poll } from '../../wait.ts';
+import { poll, untilInterrupted } from '../../wait.ts';
 
 const DURATION_DEFAULT_MS = 300_000;
 const DURATION_RANGE = { minMs: 1_000, maxMs: 3_600_000 };
@@ -91,17 +91,15 @@ async function list(client: ApiClient, format: OutputFormat): Promise<void> {
 }
 
 async function follow(client: ApiClient, format: OutputFormat, id: string): Promise<void> {
-  const stop = new AbortController();
-  process.once('SIGINT', () => stop.abort());
-  process.stdout.once('error', () => stop.abort());
+  const signal = untilInterrupted();
   const known = new Map<string, number>();
   const printNew = async (): Promise<{ readonly isOver: boolean }> => {
-    const isStopped = stop.signal.aborted;
+    const isStopped = signal.aborted;
     if (isStopped) await end(client, id);
     const { active } = await print(client, format, id, known);
     return { isOver: isStopped || !active };
   };
-  await poll(printNew, { until: ({ isOver }) => isOver, everyMs: TRACE_POLL_MS, signal: stop.signal });
+  await poll(printNew, { until: ({ isOver }) => isOver, everyMs: TRACE_POLL_MS, signal });
 }
 
 const end = async (client: ApiClient, id: string): Promise<Trace> =>

@@ -3,18 +3,11 @@
  * after the last printed change.
  */
 import type { Command } from 'commander';
-import {
-  type ApiClient,
-  hasErrorCode,
-  isTransient,
-  parseResponse,
-  type ServerEvent,
-  withQuery,
-} from '../../client/index.ts';
-import { apiCommand, showAddresses, wholeNumber } from '../../command-base/index.ts';
+import { hasErrorCode, isTransient, parseResponse, type ServerEvent, withQuery } from '../../client/index.ts';
+import { apiCommand, type ApiContext, showAddresses, wholeNumber } from '../../command-base/index.ts';
 import { RETRY_PAUSE_MS } from '../../limits.ts';
 import { colors, eventText, remark, showStep } from '../../output/index.ts';
-import { Deadline, poll } from '../../wait.ts';
+import { Deadline, poll, untilInterrupted } from '../../wait.ts';
 
 const TOO_OLD = 410;
 
@@ -27,27 +20,14 @@ export function watchCommand(): Command {
   return apiCommand('watch', 'Print changes as they happen, until Ctrl-C')
     .option('--from <revision>', 'start after this revision', (text) => String(wholeNumber(text)))
     .option('--sessions', 'include sticky sessions')
-    .run(async (context, options: Options) => {
-      const { client, format, retryForMs } = context;
-      await showAddresses(context);
-      const stop = new AbortController();
-      process.once('SIGINT', () => stop.abort());
-      process.stdout.once('error', () => stop.abort());
-      const print = (event: ServerEvent): void => showStep(format, lineOf(event), dataOf(event));
-      await follow({ client, retryForMs, signal: stop.signal, print }, options);
-    })
+    .run(watch)
     .examples('watch', 'watch --from 42 --output json');
 }
 
-interface WatchContext {
-  readonly client: ApiClient;
-  /** How long to retry while no server is reachable. */
-  readonly retryForMs: number;
-  readonly signal: AbortSignal;
-  readonly print: (event: ServerEvent) => void;
-}
-
-async function follow({ client, retryForMs, signal, print }: WatchContext, options: Options): Promise<void> {
+async function watch(context: ApiContext, options: Options): Promise<void> {
+  const { client, format, retryForMs } = context;
+  await showAddresses(context);
+  const signal = untilInterrupted();
   let { from } = options;
   let lastId: string | undefined;
   const reconnecting = new Deadline(retryForMs);
@@ -62,7 +42,7 @@ async function follow({ client, retryForMs, signal, print }: WatchContext, optio
           // Version 0.1.0 only understands the revision part of an event id.
           from = event.id.split('.', 1)[0];
         }
-        if (event.data !== '') print(event);
+        if (event.data !== '') showStep(format, lineOf(event), dataOf(event));
       }
       if (!signal.aborted) remark(colors.dim('connection closed; reconnecting'));
       reconnecting.restart(retryForMs);

@@ -1,4 +1,4 @@
-/** Summarizes the health of backends for `proxy` and `expose`. */
+/** Summarizes the health of backends for `apply`, `expose` and `proxy`. */
 import { type BackendHealth, oneLine } from '@flotilla/shared';
 import { type ApiClient, LOCAL_READ } from '../client/index.ts';
 import { colors } from '../output/index.ts';
