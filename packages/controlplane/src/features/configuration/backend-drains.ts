@@ -16,22 +16,16 @@ interface Drain {
   readonly deadlineMs: number;
 }
 
-export class BackendDrains {
-  readonly #host: ClusterHost;
-  readonly #durations = new Durations();
-  readonly #pools = new DigestCache<readonly string[]>();
+const poolsCache = new DigestCache<readonly string[]>();
 
-  constructor(host: ClusterHost) {
-    this.#host = host;
-  }
-
-  /** Runs periodically on the leader. */
-  async run(): Promise<void> {
-    const host = this.#host;
+/** Returns the task that runs periodically on the leader. */
+export function backendDrainTask(host: ClusterHost) {
+  const durations = new Durations();
+  return async (): Promise<void> => {
     for (let count = 0; count < ENDED_MAX_COUNT; count++) {
-      const drains = drainsOf(host.state, this.#poolsWithDeadline());
+      const drains = drainsOf(host.state, poolsWithDeadline(host.state));
       const deadlines = new Map([...drains].map(([key, { deadlineMs }]) => [key, deadlineMs]));
-      const [key = ''] = this.#durations.overdue(deadlines, host.status().term, performance.now());
+      const [key = ''] = durations.overdue(deadlines, host.status().term, performance.now());
       const due = drains.get(key);
       if (due === undefined) return;
       // The precondition fails if an operator has just re-enabled the backend.
@@ -45,15 +39,13 @@ export class BackendDrains {
         ...condition,
       });
     }
-  }
-
-  #poolsWithDeadline(): readonly string[] {
-    const { pools } = this.#host.state;
-    return this.#pools.get(pools, [pools.lo, pools.hi], () =>
-      Array.from(pools.entries()).flatMap(([name, row]) => ((row.drainDeadlineMs ?? 0) > 0 ? name : [])),
-    );
-  }
+  };
 }
+
+const poolsWithDeadline = ({ pools }: ReadonlyState): readonly string[] =>
+  poolsCache.get(pools, [pools.lo, pools.hi], () =>
+    Array.from(pools.entries()).flatMap(([name, row]) => ((row.drainDeadlineMs ?? 0) > 0 ? name : [])),
+  );
 
 /**
  * Returns the draining backends. The key includes `enabledSinceMs`, so the deadline restarts if a backend was enabled

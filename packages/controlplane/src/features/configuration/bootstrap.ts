@@ -11,26 +11,12 @@ import { canonicalConfig } from './canonical.ts';
 
 const AFFINITY_KEY_BYTES = 32;
 
-export interface BootstrapOptions {
-  readonly host: ClusterHost;
-  readonly seedConfig: unknown;
-  readonly sealing: Sealing;
-  readonly log: Logger;
-}
-
-export class Bootstrap {
-  readonly #options: BootstrapOptions;
-  #seedRefused = false;
-
-  constructor(options: BootstrapOptions) {
-    this.#options = options;
-  }
-
-  async run(): Promise<void> {
-    const { host, seedConfig, sealing, log } = this.#options;
+export function bootstrapTask(host: ClusterHost, seedConfig: unknown, sealing: Sealing, log: Logger) {
+  let isSeedRefused = false;
+  return async (): Promise<void> => {
     if (host.state.meta.affinityKey === '')
       await host.proposeOwn({ type: 'cluster.init', affinityKey: randomBytes(AFFINITY_KEY_BYTES).toString('hex') });
-    if (host.revision > 0 || seedConfig === null || seedConfig === undefined || this.#seedRefused) return;
+    if (host.revision > 0 || seedConfig === null || seedConfig === undefined || isSeedRefused) return;
     try {
       const draft = { type: 'config.replace', document: canonicalConfig(seedConfig), ifMatch: 0 } as const;
       // Plug-ins, ports and BGP nodes are not checked, because the other members may not have started yet.
@@ -42,11 +28,11 @@ export class Bootstrap {
       const code = (error as { code?: string }).code;
       // An invalid document is a permanent failure. All other errors are retried.
       if (code !== 'INVALID_CONFIG' && code !== 'TOO_LARGE') throw error;
-      this.#seedRefused = true;
+      isSeedRefused = true;
       log.error(
         { reason: errorText(error), details: (error as { details?: unknown }).details },
         'the initial configuration is invalid',
       );
     }
-  }
+  };
 }

@@ -1,9 +1,9 @@
 /** Checks the certificates and secrets of a planned change. This needs cryptography and the current time. */
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import { type CertificateConfig, type ErrorDetail, FlotillaError } from '@flotilla/shared';
 import { type CertificateFindings, certificatesOf, checkCertificate } from '@flotilla/shared/runtime';
 import { ERRORS_MAX_COUNT } from '@flotilla/shared/schema';
 import { CERTIFICATE_SLICE_MS } from '../../limits.ts';
+import { slicer } from '../../node/slicer.ts';
 import type { Keyring } from '../../secrets/keyring.ts';
 import { SEALED_FIELDS } from '../../secrets/seal-draft.ts';
 import type { ReadonlyState } from '../../state-machine/index.ts';
@@ -58,7 +58,7 @@ export async function checkPlannedCertificates(
   };
   const found: CertificateFindings[] = [];
   const authorities = rows.flatMap(({ after }) => (after.keyPem === '' ? certificatesOf(after.certPem) : []));
-  let sliceEndMs = performance.now() + CERTIFICATE_SLICE_MS;
+  const pause = slicer(CERTIFICATE_SLICE_MS);
   for (const [at, { before, after }] of rows.entries()) {
     if (before === after && !warnsOfAll) continue;
     const certificate = opened(after);
@@ -69,9 +69,7 @@ export async function checkPlannedCertificates(
     // Encrypting the same key again changes the row, but not the certificate.
     const isStored = before?.certPem === after.certPem && opened(before).keyPem === certificate.keyPem;
     found.push(isStored ? { errors: [], warnings: [...errors, ...warnings] } : { errors, warnings });
-    if (performance.now() < sliceEndMs) continue;
-    await nextTurn();
-    sliceEndMs = performance.now() + CERTIFICATE_SLICE_MS;
+    await pause();
   }
   const details = found.flatMap(({ errors }) => errors).slice(0, ERRORS_MAX_COUNT);
   if (details.length > 0) throw new FlotillaError('INVALID_CONFIG', 'a certificate or key is invalid', { details });

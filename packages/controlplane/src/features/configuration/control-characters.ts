@@ -17,10 +17,13 @@ const MULTILINE_FIELDS = new Map([
   ['steps', ['send', 'expect']],
 ]);
 
+/** Matches an ASCII control character other than a tab. */
+const CONTROL = /[^\t -~\x80-\uffff]/;
+
 /** The caller has already limited depth and size. */
 export function* controlCharacters(value: unknown, path = '', holder = ''): Generator<RejectedValue> {
   if (typeof value === 'string') {
-    if (firstControl(value) >= 0)
+    if (CONTROL.test(value))
       yield { path, message: `must not contain control characters, but contains ${nameOf(value)}`, text: value };
   } else if (Array.isArray(value)) {
     for (const [at, item] of value.entries()) yield* controlCharacters(item, `${path}[${at}]`, holder);
@@ -42,16 +45,7 @@ function fieldPath(path: string, key: string): string {
 }
 
 function nameOf(text: string): string {
-  const code = text.charCodeAt(firstControl(text));
+  const code = text.charCodeAt(text.search(CONTROL));
   if (code === 0x0a || code === 0x0d) return 'a line break';
   return `U+${code.toString(16).toUpperCase().padStart(4, '0')}`;
-}
-
-/** Returns the index of the first control character other than a tab, or -1. */
-function firstControl(text: string): number {
-  for (let at = 0; at < text.length; at++) {
-    const code = text.charCodeAt(at);
-    if ((code < 0x20 && code !== 0x09) || code === 0x7f) return at;
-  }
-  return -1;
 }

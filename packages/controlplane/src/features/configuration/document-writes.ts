@@ -86,14 +86,10 @@ const DOUBTS = {
   ],
 } as const;
 
-function undecided(request: FastifyRequest, doubts: readonly AffectedApp[]): AffectedApp[] {
-  const decided = new Set((request.query as { changeApps?: string }).changeApps?.split(','));
-  return decided.has('*') ? [] : doubts.filter(({ name }) => !decided.has(name));
-}
-
 /** Throws unless `changeApps` has decided. A dry run gets the doubts back instead. */
 export function refuseDoubts(request: FastifyRequest, kind: keyof typeof DOUBTS, all: readonly AffectedApp[]) {
-  const open = undecided(request, all);
+  const decided = new Set((request.query as { changeApps?: string }).changeApps?.split(','));
+  const open = decided.has('*') ? [] : all.filter(({ name }) => !decided.has(name));
   const doubts = open.filter(({ needsDecision }) => needsDecision);
   if (doubts.length === 0 || (request.query as WriteParameters).dryRun === true) return open;
   const names = [...new Set(doubts.map(({ name }) => name))];

@@ -1,7 +1,7 @@
 /** The configuration: listeners, pools, backends, certificates and secrets, with their history. */
 import type { Feature, NodeServices } from '../../node/feature.ts';
-import { BackendDrains } from './backend-drains.ts';
-import { Bootstrap } from './bootstrap.ts';
+import { backendDrainTask } from './backend-drains.ts';
+import { bootstrapTask } from './bootstrap.ts';
 import { configRoutes } from './document-routes.ts';
 import { resourceRoutes } from './resource-routes.ts';
 import type { ConfigContext } from './submit.ts';
@@ -38,11 +38,10 @@ export const configuration: Feature = ({ api, settings, log, features }) => ({
     configRoutes(app, { ...context, loadAppKeeper });
     resourceRoutes(app, context);
   },
-  attach({ host }) {
-    const bootstrap = new Bootstrap({ host, seedConfig: settings.seedConfig, sealing: api.sealing, log });
-    const backendDrains = new BackendDrains(host);
-    return {
-      leaderTasks: [{ phase: 'bootstrap', run: () => bootstrap.run() }, { run: () => backendDrains.run() }],
-    };
-  },
+  attach: ({ host }) => ({
+    leaderTasks: [
+      { phase: 'bootstrap', run: bootstrapTask(host, settings.seedConfig, api.sealing, log) },
+      { run: backendDrainTask(host) },
+    ],
+  }),
 });

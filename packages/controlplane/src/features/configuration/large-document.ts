@@ -8,6 +8,7 @@ import type { ClusterHost, Draft } from '../../host/cluster-host.ts';
 import { COMMAND_MAX_BYTES } from '../../limits.ts';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import type { ConfigPlan } from './state/plan-result.ts';
+import { poolsIn } from './state/planned-state.ts';
 import { readSettings, steeringOf } from './state/reads.ts';
 
 /** Size of each part if a document is split across several commands. */
@@ -29,9 +30,9 @@ export async function commitInSteps(host: ClusterHost, draft: Replace, plan: Con
   if (draft.key !== undefined && bytesOf(draft) <= COMMAND_MAX_BYTES) return draft;
   const { key: _key, input, ...envelope } = draft;
   const given = draft.document as Partial<Record<ListName, readonly Item[]>>;
-  const changedPools = new Set(Object.keys(plan.backends).map((key) => key.slice(0, key.indexOf('/'))));
+  const changedPools = poolsIn(plan);
   const isChanged = (list: ListName, name: string): boolean =>
-    Object.hasOwn(plan[list], name) || (list === 'pools' && changedPools.has(name));
+    list === 'pools' ? changedPools.has(name) : Object.hasOwn(plan[list], name);
   const committed = new Set<Item>();
   const document = (): Lists => {
     const lists = LIST_NAMES.map((list) => [

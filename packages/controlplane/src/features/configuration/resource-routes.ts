@@ -2,7 +2,7 @@
  * GET, PUT, PATCH and DELETE routes for individual listeners, routes, pools, backends, certificates and secrets. All
  * kinds share the same handlers, and the state machine validates the resources.
  */
-import { type ApiResponse, FlotillaError, KIND_OF, LEVEL_OF, LIST_NAMES } from '@flotilla/shared';
+import { type ApiResponse, FlotillaError, isObject, KIND_OF, LEVEL_OF, LIST_NAMES } from '@flotilla/shared';
 import {
   BackendPatchSchema,
   BackendSchema,
@@ -49,33 +49,6 @@ type ResourcePath =
   | '/v1/pools/:pool/backends/:name'
   | '/v1/listeners/:listener/routes/:name';
 
-/**
- * Reads one kind of resource. Fields above the cluster's feature `level` are omitted, because the result may be written
- * back through an older node.
- */
-interface Kind {
-  readonly kind: ResourceRef['kind'];
-  readonly read: (
-    state: ReadonlyState,
-    ref: ResourceRef,
-    level: number,
-  ) => ApiResponse<`GET ${ResourcePath}`> | undefined;
-}
-
-const BACKEND: Kind = {
-  kind: 'backend',
-  read: (state, { pool, name }, level) => readBackend(state, pool ?? '', name, level),
-};
-
-const ROUTE: Kind = {
-  kind: 'route',
-  read(state, ref, level) {
-    const [route, second] = routesWithKey(state, ref);
-    if (second !== undefined) throw new FlotillaError('CONFLICT', ambiguousKey(state, ref));
-    return route && complete(schemaAt(RouteSchema, level), route);
-  },
-};
-
 const routeKey = (description: string) =>
   Type.String({ pattern: '^[!-~]+$', maxLength: ROUTE_KEY_MAX_CHARS, description });
 const before = Type.Optional(routeKey('Put the route before this one.'));
@@ -118,17 +91,23 @@ export function resourceRoutes(app: FastifyInstance, context: ConfigContext): vo
     });
   }
   itemRoutes(app, context, {
-    ...ROUTE,
+    kind: 'route',
     path: '/v1/listeners/:listener/routes/:name',
     parameters: RouteParameters,
     schema: RouteSchema,
+    read(state, ref, level) {
+      const [route, second] = routesWithKey(state, ref);
+      if (second !== undefined) throw new FlotillaError('CONFLICT', ambiguousKey(state, ref));
+      return route && complete(schemaAt(RouteSchema, level), route);
+    },
   });
   backendList(app, context);
   itemRoutes(app, context, {
-    ...BACKEND,
+    kind: 'backend',
     path: '/v1/pools/:pool/backends/:name',
     parameters: BackendParameters,
     schema: BackendSchema,
+    read: (state, { pool, name }, level) => readBackend(state, pool ?? '', name, level),
   });
 }
 
@@ -158,10 +137,17 @@ function backendList(app: FastifyInstance, context: ConfigContext): void {
   );
 }
 
-interface ResourceRoute extends Kind {
+interface ResourceRoute {
+  readonly kind: ResourceRef['kind'];
   readonly path: ResourcePath;
   readonly parameters: TSchema;
   readonly schema: TSchema;
+  /** Omits the fields above the cluster's feature `level`, because the result may be written back through an older node. */
+  readonly read: (
+    state: ReadonlyState,
+    ref: ResourceRef,
+    level: number,
+  ) => ApiResponse<`GET ${ResourcePath}`> | undefined;
 }
 
 function itemRoutes(app: FastifyInstance, context: ConfigContext, route: ResourceRoute): void {
@@ -340,9 +326,8 @@ function checkWeightAndState(body: Body): void {
 
 function objectBody(request: FastifyRequest): Body {
   const { body } = request;
-  if (typeof body !== 'object' || body === null || Array.isArray(body))
-    throw new FlotillaError('BAD_REQUEST', 'the body must be an object');
-  return body as Body;
+  if (!isObject(body)) throw new FlotillaError('BAD_REQUEST', 'the body must be an object');
+  return body;
 }
 
 function refOf(kind: ResourceRef['kind'], request: FastifyRequest): ResourceRef {

@@ -15,7 +15,7 @@ import { commitPlan, emptyPlan, isEmptyPlan, planDocument } from './config-plan.
 import { recordInput } from './inputs.ts';
 import { keptValues } from './kinds.ts';
 import { type Unchanged, validatePartial } from './partial-document.ts';
-import type { ConfigCommand, Planned, Refused } from './plan-result.ts';
+import { type ConfigCommand, invalidConfig, type Planned, type Refused, refused } from './plan-result.ts';
 import { planResource } from './resource-commands.ts';
 import { versionMismatch } from './resource-version.ts';
 import { readRollback } from './rollback.ts';
@@ -32,15 +32,14 @@ export function planConfigCommand(state: ReadonlyState, command: ConfigCommand, 
   if (mismatch !== null) return mismatch;
   if (command.type === 'backend.set') return planBackendSet(state, command);
   const owned = 'kind' in command ? callHooks(state, 'ownershipError', state, command).find(Boolean) : null;
-  if (owned) return { ok: false, code: 'CONFLICT', message: owned, details: [] };
+  if (owned) return refused('CONFLICT', owned);
   return withoutConflicts(state, planChange(state, command, level));
 }
 
 export function revisionMismatchOf({ meta: { revision } }: ReadonlyState, ifMatch: number | undefined): Refused | null {
   if (ifMatch === undefined || ifMatch === revision) return null;
   const details = [{ path: 'revision', message: String(revision) }];
-  const message = `the configuration is at revision ${revision}, not ${ifMatch}`;
-  return { ok: false, code: 'REVISION_MISMATCH', message, details };
+  return refused('REVISION_MISMATCH', `the configuration is at revision ${revision}, not ${ifMatch}`, details);
 }
 
 export const APP_CHANGED = 'an app changed at the same time; repeat the request';
@@ -48,14 +47,14 @@ export const APP_CHANGED = 'an app changed at the same time; repeat the request'
 function appsMismatchOf(state: ReadonlyState, command: ConfigCommand): Refused | null {
   const ifApps = 'ifApps' in command ? command.ifApps : undefined;
   if (ifApps === undefined || callHooks(state, 'digestOfApps', state).includes(ifApps)) return null;
-  return { ok: false, code: 'CONFLICT', message: APP_CHANGED, details: [] };
+  return refused('CONFLICT', APP_CHANGED);
 }
 
 /** Refuses a plan that would take something from a provider. */
 export function withoutConflicts(state: ReadonlyState, planned: Planned): Planned {
   const details = planned.ok ? callHooks(state, 'planConflicts', state, planned.plan).flat() : [];
   if (details.length === 0) return planned;
-  return { ok: false, code: 'CONFLICT', message: 'the change conflicts with resources of a provider', details };
+  return refused('CONFLICT', 'the change conflicts with resources of a provider', details);
 }
 
 function planChange(state: ReadonlyState, command: Exclude<ConfigCommand, BackendSet>, level: number): Planned {
@@ -119,10 +118,8 @@ function keepSettings(state: ReadonlyState, config: Config): Config {
 
 function planRollback(state: ReadonlyState, command: ConfigRollback, level: number): Planned {
   const document = readRollback(state, command);
-  if (document === undefined) {
-    const message = `revision ${command.revision} is not in the history; see GET /v1/config/history`;
-    return { ok: false, code: 'NOT_FOUND', message, details: [] };
-  }
+  if (document === undefined)
+    return refused('NOT_FOUND', `revision ${command.revision} is not in the history; see GET /v1/config/history`);
   const validated = validateRelations(document, level);
   if (!validated.ok) return invalidConfig(validated.errors);
   const planned = planTarget(state, document, validated.warnings);
@@ -134,17 +131,10 @@ function planTarget(state: ReadonlyState, config: Config, warnings: readonly Err
   return { ok: true, plan, target: 'config', summary: planSummary(state, plan), warnings } as const;
 }
 
-export function invalidConfig(errors: readonly ErrorDetail[]): Refused {
-  const message = `the configuration has ${errors.length} fault${errors.length === 1 ? '' : 's'}`;
-  return { ok: false, code: 'INVALID_CONFIG', message, details: errors };
-}
-
 function planBackendSet(state: ReadonlyState, command: BackendSet): Planned {
   const key = backendKey(command.pool, command.id);
   const row = state.backends.get(key);
-  if (row === undefined) {
-    return { ok: false, code: 'NOT_FOUND', message: `there is no backend ${key}`, details: [] };
-  }
+  if (row === undefined) return refused('NOT_FOUND', `there is no backend ${key}`);
   const { config } = row;
   const { weight = config.weight, state: next = config.state } = command;
   if (weight !== config.weight || next !== config.state)

@@ -11,19 +11,21 @@ import {
   type PoolConfig,
   type StoredBackend,
 } from '@flotilla/shared';
+import { compact, SettingsSchema, SteeringSchema } from '@flotilla/shared/schema';
 import type { Context } from '../../../state/context.ts';
 import { endAllVote, isSettingOn } from '../../../state/feature-level.ts';
 import { callHooks } from '../../../state/feature.ts';
 import { recordRevision } from '../../../state/journal.ts';
 import type { ListRows, UndoRow } from '../../../state/rows.ts';
 import { backendKey, type ReadonlyState, type State } from '../../../state/state.ts';
+import type { Table } from '../../../state/table.ts';
 import { removeBackend, writeBackend } from './backend-rows.ts';
 import { backendIds, markAllPools } from './found-backends.ts';
 import { KINDS, rowsOf } from './kinds.ts';
 import type { Unchanged } from './partial-document.ts';
 import type { ConfigPlan } from './plan-result.ts';
 import { DEFAULT_SETTINGS, STEERING_ROW, steeringOf } from './reads.ts';
-import { backendConfigRow, settingsRow, steeringRow } from './stored.ts';
+import { backendConfigRow } from './stored.ts';
 
 /** The keyed parts of a plan, in the order used by the history and by summaries. */
 export const PARTS = LIST_NAMES.flatMap((list): readonly (ListName | 'backends')[] =>
@@ -52,9 +54,9 @@ export function planDocument(state: ReadonlyState, target: Config, unchanged?: U
     pool.backends.map((backend) => [backendKey(pool.name, backend.id), backendConfigRow(backend)] as const),
   );
   compareBackends(state, new Map(backends), plan);
-  const settings = settingsRow(target.settings);
+  const settings = compact(SettingsSchema, target.settings);
   if (!same(state.settings.get('settings') ?? DEFAULT_SETTINGS, settings)) plan.settings = settings;
-  const steering = steeringRow(target.steering);
+  const steering = compact(SteeringSchema, target.steering);
   if (!same(steeringOf(state), steering)) plan.steering = steering;
   return plan;
 }
@@ -70,10 +72,19 @@ export function planItem<L extends ListName>(
 ): ConfigPlan {
   const plan = emptyPlan();
   planRowsOfItem(state, list, { name, item }, plan);
-  const order = state.order.get(list) ?? [];
-  if (item === null) plan.order[list] = order.filter((other) => other !== name);
-  else if (rowsOf(state, list).get(name) === undefined) plan.order[list] = [...order, name];
+  planOrder(state, list, plan);
   return plan;
+}
+
+/** Appends the items that `plan` adds to the order of their list, and takes out those that it removes. */
+export function planOrder(state: ReadonlyState, list: ListName, plan: ConfigPlan): void {
+  const rows = Object.entries<unknown>(plan[list]);
+  const stored = rowsOf(state, list);
+  const added = rows.flatMap(([name, row]) => (row !== null && stored.get(name) === undefined ? name : []));
+  const removed = new Set(rows.flatMap(([name, row]) => (row === null ? name : [])));
+  if (added.length + removed.size === 0) return;
+  const order = state.order.get(list) ?? [];
+  plan.order[list] = (removed.size === 0 ? order : order.filter((name) => !removed.has(name))).concat(added);
 }
 
 /** Adds the rows of one item and its backends to `plan`, but not its position in the list. */
@@ -133,13 +144,11 @@ export function commitPlan(context: Context, plan: ConfigPlan, target: string, s
   // Weights and states need no new snapshot of their pool.
   if (weightOrStateOnly)
     for (const key in plan.backends) writeBackend(context, key, plan.backends[key] as StoredBackend);
-  const toReview = weightOrStateOnly ? NOTHING : commitStructure(context, plan);
+  const toReview = weightOrStateOnly ? [] : commitStructure(context, plan);
   if (!weightOrStateOnly) callHooks(context.state, 'afterPlan', context, plan, undo);
   recordRevision(context, { target, summary, undo });
   for (const key of toReview) callHooks(context.state, 'reviewBackend', context, key);
 }
-
-const NOTHING: readonly string[] = [];
 
 /** Commits a change to more than weights and states. Returns the backends whose verdicts must be recomputed. */
 function commitStructure(context: Context, plan: ConfigPlan): Iterable<string> {
@@ -156,7 +165,9 @@ function commitStructure(context: Context, plan: ConfigPlan): Iterable<string> {
     callHooks(state, 'beforeCertificateChanges', context, name, row);
   for (const list of LIST_NAMES)
     for (const [name, row] of Object.entries(plan[list])) {
-      put<unknown>(state[list], name, row);
+      const table = state[list] as Table<unknown>;
+      if (row === null) table.delete(name);
+      else table.set(name, row);
       changes.items[list].add(name);
     }
   for (const key in plan.backends) changes.items.pools.add(key.slice(0, key.indexOf('/')));
@@ -179,36 +190,19 @@ function commitStructure(context: Context, plan: ConfigPlan): Iterable<string> {
   return toReview;
 }
 
-function put<V>(
-  table: { set(key: string, value: V): void; delete(key: string): boolean },
-  key: string,
-  value: V | null,
-) {
-  if (value === null) table.delete(key);
-  else table.set(key, value);
-}
-
 /** Builds the undo record. Its JSON is part of the state digest, so the key order must be the same in every version. */
 export function undoOf(state: ReadonlyState, plan: ConfigPlan): UndoRow {
   const undo: Record<string, unknown> = {};
   for (const part of PARTS) {
     if (isEmpty(plan[part])) continue;
-    undo[part] = before(plan[part], (key) =>
-      part === 'backends' ? state.backends.get(key)?.config : state[part].get(key),
-    );
+    const rowOf = (key: string) => (part === 'backends' ? state.backends.get(key)?.config : state[part].get(key));
+    undo[part] = Object.fromEntries(Object.keys(plan[part]).map((key) => [key, rowOf(key) ?? null]));
   }
   if (plan.settings !== null) undo['settings'] = state.settings.get('settings') ?? DEFAULT_SETTINGS;
   if (plan.steering !== null) undo['steering'] = steeringOf(state);
   if (!isEmpty(plan.order))
     undo['order'] = Object.fromEntries(Object.keys(plan.order).map((list) => [list, state.order.get(list) ?? []]));
   return undo;
-}
-
-/** Returns the current row for each key in `part`, or null for a key that has none. */
-function before<V>(part: Readonly<Record<string, unknown>>, get: (key: string) => V | undefined) {
-  const rows: Record<string, V | null> = {};
-  for (const key in part) rows[key] = get(key) ?? null;
-  return rows;
 }
 
 /** True if only weights and states of existing backends change. Proxy threads then need no new snapshot. */
@@ -220,19 +214,8 @@ function isWeightOrStateOnly(state: State, plan: ConfigPlan): boolean {
     const next = backends[key] ?? null;
     const present = state.backends.get(key)?.config;
     if (next === null || present === undefined) return false;
-    for (const field of STRUCTURAL_FIELDS) if (!same(present[field], next[field])) return false;
+    for (const field of Object.keys({ ...present, ...next }) as (keyof StoredBackend)[])
+      if (field !== 'weight' && field !== 'state' && !same(present[field], next[field])) return false;
   }
   return true;
 }
-
-/** Every backend field except weight and state. */
-const STRUCTURAL_FIELDS = Object.keys({
-  id: 0,
-  address: 0,
-  priority: 0,
-  tags: 0,
-  healthPort: 0,
-} satisfies Record<Exclude<keyof StoredBackend, 'weight' | 'state'>, 0>) as readonly Exclude<
-  keyof StoredBackend,
-  'weight' | 'state'
->[];

@@ -19,12 +19,12 @@ import Type from 'typebox';
 import { textField } from '../../../state/command-schema.ts';
 import { clusterLevel } from '../../../state/feature-level.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
-import { invalidConfig, withoutConflicts } from './config-commands.ts';
-import { emptyPlan, planRowsOfItem } from './config-plan.ts';
+import { withoutConflicts } from './config-commands.ts';
+import { emptyPlan, planOrder, planRowsOfItem } from './config-plan.ts';
 import { readDocument } from './history.ts';
 import { isUnused, validateInIsolation } from './item-relations.ts';
 import { KINDS, rowsOf } from './kinds.ts';
-import type { ConfigPlan, Planned, Refused } from './plan-result.ts';
+import { type ConfigPlan, invalidConfig, type Planned, type Refused } from './plan-result.ts';
 import { poolsIn, stateAfter } from './planned-state.ts';
 import { planSummary } from './summary.ts';
 
@@ -109,16 +109,6 @@ export function planDeltaRows(state: ReadonlyState, delta: Delta): DeltaRows {
   if ((plan.order['listeners']?.length ?? 0) > LISTENERS_MAX_COUNT)
     errors.push({ path: 'listeners', message: `must have at most ${LISTENERS_MAX_COUNT} items` });
   return errors.length > 0 ? invalidConfig(errors) : { ok: true, plan, parts };
-}
-
-function planOrder(state: ReadonlyState, list: DeltaList, plan: ConfigPlan): void {
-  const rows = Object.entries<unknown>(plan[list]);
-  const stored = rowsOf(state, list);
-  const added = rows.flatMap(([name, row]) => (row !== null && stored.get(name) === undefined ? name : []));
-  const removed = new Set(rows.flatMap(([name, row]) => (row === null ? name : [])));
-  if (added.length + removed.size === 0) return;
-  const order = state.order.get(list) ?? [];
-  plan.order[list] = (removed.size === 0 ? order : order.filter((name) => !removed.has(name))).concat(added);
 }
 
 function* planListeners(

@@ -95,12 +95,9 @@ export type {
 const anything = Type.Unknown();
 
 /** Resource kinds added after the first release, with their feature levels. Older versions reject commands on them. */
-function laterKinds(): Record<string, number> | undefined {
+function laterKinds(): Record<string, number> {
   const later = laterProperties(ConfigSchema);
-  const kinds = LIST_NAMES.flatMap((list) =>
-    later[list] === undefined ? [] : [[KIND_OF[list], later[list]] as const],
-  );
-  return kinds.length === 0 ? undefined : Object.fromEntries(kinds);
+  return Object.fromEntries(LIST_NAMES.flatMap((list) => (later[list] ? [[KIND_OF[list], later[list]]] : [])));
 }
 
 const ifMatch = Type.Optional(countField);

@@ -73,7 +73,7 @@ export function validateInIsolation(
   if (level < LEVEL_OF.isolatedValidation) return null;
   if (list === 'listeners') {
     const listener = item as ListenerConfig;
-    const warnings = listenerWarnings(state, { name: listener.name, listener, level });
+    const warnings = listenerWarnings(state, listener.name, listener, level);
     return warnings && { errors: [], warnings };
   }
   const document = DOCUMENTS[list](state, item as never);
@@ -108,17 +108,18 @@ export function withoutReferences(item: CertificateConfig): CertificateConfig {
   return item.acme === undefined ? item : { ...item, acme: { ...item.acme, ca: null, eab: null } };
 }
 
-function referencedCertificates(state: ReadonlyState, names: readonly (string | null)[]): CertificateConfig[] {
-  return [...new Set(names)].flatMap((name) => {
-    const item = readItem(state, 'certificates', name ?? '');
-    return item === undefined ? [] : withoutReferences(item);
-  });
+/** Reads each item once, and skips those that do not exist. */
+function readItems<L extends ListName>(state: ReadonlyState, list: L, names: readonly (string | null | undefined)[]) {
+  return [...new Set(names)].flatMap((name) => readItem(state, list, name ?? '') ?? []);
 }
+
+const referencedCertificates = (state: ReadonlyState, names: readonly (string | null)[]): CertificateConfig[] =>
+  readItems(state, 'certificates', names).map(withoutReferences);
 
 /** True if nothing refers to the item; false if something does, or if that is not checked here. */
 export function isUnused(state: ReadonlyState, list: ListName, name: string, level: number): boolean {
   if (level < LEVEL_OF.isolatedValidation) return false;
-  if (list === 'listeners') return listenerWarnings(state, { name, listener: null, level }) !== null;
+  if (list === 'listeners') return listenerWarnings(state, name, null, level) !== null;
   const listeners = Array.from(state.listeners.entries(), ([, row]) => row);
   if (list === 'secrets') {
     for (const [, { acme }] of state.certificates.entries()) if (acme?.eab?.secret === name) return false;
@@ -145,11 +146,9 @@ export function isUnused(state: ReadonlyState, list: ListName, name: string, lev
  */
 function listenerWarnings(
   state: ReadonlyState,
-  {
-    name,
-    listener,
-    level,
-  }: { readonly name: string; readonly listener: ListenerConfig | null; readonly level: number },
+  name: string,
+  listener: ListenerConfig | null,
+  level: number,
 ): ErrorDetail[] | null {
   const names = state.order.get('listeners') ?? [];
   const rows = names.flatMap((other) => (other === name ? [] : (state.listeners.get(other) ?? [])));
@@ -179,10 +178,8 @@ export function documentWith(
   listeners: readonly ListenerConfig[],
   poolNames: readonly string[] = [],
 ): Config {
-  const read = <L extends ListName>(list: L, names: readonly (string | null)[]) =>
-    [...new Set(names)].flatMap((name) => readItem(state, list, name ?? '') ?? []);
   const { steering } = steeringPart(steeringOf(state), NEWEST_LEVEL);
-  const pools = read('pools', [
+  const pools = readItems(state, 'pools', [
     ...poolNames,
     ...listeners.flatMap(({ routes }) =>
       routes.flatMap(({ pool, split }) => [pool, ...split.map((target) => target.pool)]),
@@ -194,7 +191,7 @@ export function documentWith(
     ...listeners.flatMap(({ tls }) => (tls === null ? [] : [tls.clientCa, ...tls.certificates])),
     ...pools.flatMap(certificateNames),
   ]);
-  const secrets = read('secrets', [
+  const secrets = readItems(state, 'secrets', [
     ...usedByFilters(listeners, 'secrets'),
     ...pools.flatMap(secretsOfPool),
     steering.dns?.sites?.secret ?? null,
@@ -220,8 +217,7 @@ function poolDocument(state: ReadonlyState, pool: PoolConfig): Config | null {
     if (restrictsAddresses && routes.some((route) => usesPool(route, pool.name))) return null;
   }
   const certificates = referencedCertificates(state, certificateNames(pool));
-  const secrets = secretsOfPool(pool).flatMap((name) => readItem(state, 'secrets', name) ?? []);
-  return { ...EMPTY_DOCUMENT, pools: [pool], certificates, secrets };
+  return { ...EMPTY_DOCUMENT, pools: [pool], certificates, secrets: readItems(state, 'secrets', secretsOfPool(pool)) };
 }
 
 function certificateDocument(state: ReadonlyState, certificate: CertificateConfig): Config | null {
@@ -230,8 +226,7 @@ function certificateDocument(state: ReadonlyState, certificate: CertificateConfi
   const changesKind = (acme === undefined) !== (present.acme === undefined) || (keyPem === '' && present.keyPem !== '');
   if (changesKind || acme?.ca === name || state.certificates.size >= CERTIFICATES_MAX_COUNT) return null;
   const certificates = [certificate, ...referencedCertificates(state, [acme?.ca ?? null])];
-  const secret = readItem(state, 'secrets', acme?.eab?.secret ?? '');
-  return { ...EMPTY_DOCUMENT, certificates, secrets: secret === undefined ? [] : [secret] };
+  return { ...EMPTY_DOCUMENT, certificates, secrets: readItems(state, 'secrets', [acme?.eab?.secret]) };
 }
 
 /** Includes the other secrets, because their number and total size are limited. */

@@ -2,7 +2,7 @@
  * Describes how each kind of named resource is stored, completed and validated. Reads, plans, the history and resource
  * commands all use this table. Backends (part of their pools) and settings (a singleton) are not listed.
  */
-import { type Config, KIND_OF, LIST_NAMES, type ListName, type StoredBackend } from '@flotilla/shared';
+import { type Config, KIND_OF, type ListName, type StoredBackend } from '@flotilla/shared';
 import {
   CertificateSchema,
   compact,
@@ -93,27 +93,6 @@ export function rowsOf<L extends ListName>(
     keys: () => [...table.keys()].filter(isConfigured).values(),
     entries: () => [...table.entries()].filter(([name]) => isConfigured(name)).values(),
   };
-}
-
-/** A source of document rows: the current state, or an earlier state reconstructed from the history. */
-export interface Rows {
-  readonly names: (list: ListName) => readonly string[] | undefined;
-  readonly row: <L extends ListName>(list: L, name: string) => ListRows[L] | undefined;
-  readonly backend: BackendOf;
-}
-
-/** Returns all lists that exist at the feature level, in document order. */
-export function listsOf(rows: Rows, level: number): Pick<Config, ListName> {
-  const known = LIST_NAMES.filter((list) => isListKnownAt(list, level));
-  const lists: unknown = Object.fromEntries(known.map((list) => [list, itemsOf(rows, list, level)]));
-  return lists as Pick<Config, ListName>;
-}
-
-export function itemsOf<L extends ListName>(rows: Rows, list: L, level: number): Config[L][number][] {
-  return (rows.names(list) ?? []).flatMap((name) => {
-    const row = rows.row(list, name);
-    return row === undefined ? [] : [KINDS[list].complete(row, level, rows.backend)];
-  });
 }
 
 /** Returns undefined for a configured resource. */

@@ -1,4 +1,4 @@
-/** Types for configuration commands and the result of planning them. */
+/** The types of configuration commands, and the results of planning them. */
 import type { ErrorCode, ErrorDetail, ListName, StoredBackend, StoredSettings, StoredSteering } from '@flotilla/shared';
 import type { GuardSettings } from '@flotilla/shared/schema';
 import type { ListRows } from '../../../state/rows.ts';
@@ -39,6 +39,15 @@ export interface Refused {
 }
 
 export type Planned = PlannedOk | Refused;
+
+export function refused(code: ErrorCode, message: string, details: readonly ErrorDetail[] = []): Refused {
+  return { ok: false, code, message, details };
+}
+
+export const invalid = (target: string, errors: readonly ErrorDetail[]): Refused =>
+  refused('INVALID_CONFIG', `${target} has ${errors.length} fault${errors.length === 1 ? '' : 's'}`, errors);
+
+export const invalidConfig = (errors: readonly ErrorDetail[]): Refused => invalid('the configuration', errors);
 
 /** A command of the configuration, or that of another feature which commits a delta. */
 export type Change = ConfigCommand | { readonly type: 'delta'; readonly guard: GuardSettings | undefined };

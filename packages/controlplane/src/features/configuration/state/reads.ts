@@ -3,19 +3,30 @@ import {
   type BackendConfig,
   type Config,
   KIND_OF,
+  LIST_NAMES,
   type ListName,
   type SettingsConfig,
   type StoredSettings,
   type StoredSteering,
 } from '@flotilla/shared';
-import { ConfigSchema, KEPT_KEY, LEASE_DEFAULT_MS, NEWEST_LEVEL, schemaAt } from '@flotilla/shared/schema';
+import {
+  complete,
+  ConfigSchema,
+  KEPT_KEY,
+  LEASE_DEFAULT_MS,
+  NEWEST_LEVEL,
+  schemaAt,
+  SettingsSchema,
+  SteeringSchema,
+} from '@flotilla/shared/schema';
 import { callHooks } from '../../../state/feature.ts';
 import { DRAIN_PROPAGATION_DEFAULT_MS } from '../../../state/limits.ts';
-import type { HistoryRow } from '../../../state/rows.ts';
+import type { HistoryRow, ListRows, UndoRow } from '../../../state/rows.ts';
 import { backendKey, type ReadonlyState } from '../../../state/state.ts';
-import { itemsOf, KINDS, listsOf, ownerOf, type Rows, rowsOf, servedRowsOf } from './kinds.ts';
+import { isListKnownAt, KINDS, ownerOf, rowsOf, servedRowsOf } from './kinds.ts';
+import type { ConfigPlan } from './plan-result.ts';
 import { withoutStrayKey } from './secrecy.ts';
-import { completeBackend, completeSettings, completeSteering } from './stored.ts';
+import { completeBackend } from './stored.ts';
 import type { ServedCertificate } from './tables.ts';
 
 export const DEFAULT_SETTINGS: StoredSettings = {
@@ -32,8 +43,16 @@ const DEFAULT_STEERING: StoredSteering = {
   dns: null,
 };
 
-export function readSettings(state: ReadonlyState, level = NEWEST_LEVEL): SettingsConfig {
-  return completeSettings(state.settings.get('settings') ?? DEFAULT_SETTINGS, level);
+/** Rows that take the place of the stored ones: those of a plan, or of undo records. A null row is a deleted one. */
+export type Overlay = Omit<UndoRow, 'settings' | 'steering'> & Partial<Pick<ConfigPlan, 'settings' | 'steering'>>;
+
+function rowIn<V>(rows: Readonly<Record<string, V | null>> | undefined, key: string, stored: V | undefined) {
+  return rows !== undefined && Object.hasOwn(rows, key) ? (rows[key] ?? undefined) : stored;
+}
+
+export function readSettings(state: ReadonlyState, level = NEWEST_LEVEL, overlay: Overlay = {}): SettingsConfig {
+  const row = overlay.settings ?? state.settings.get('settings') ?? DEFAULT_SETTINGS;
+  return complete(schemaAt(SettingsSchema, level), row);
 }
 
 export const STEERING_ROW = 'steering';
@@ -45,15 +64,7 @@ export function steeringOf(state: ReadonlyState): StoredSteering {
 /** Returns the `steering` part of a document, or an empty object if the feature level predates it. */
 export function steeringPart(row: StoredSteering, level: number): Pick<Config, 'steering'> {
   const isKnown = Object.hasOwn(schemaAt(ConfigSchema, level).properties, 'steering');
-  return (isKnown ? { steering: completeSteering(row, level) } : {}) as Pick<Config, 'steering'>;
-}
-
-function rowsIn(state: ReadonlyState): Rows {
-  return {
-    names: (list) => state.order.get(list),
-    row: (list, name) => rowsOf(state, list).get(name),
-    backend: (key) => state.backends.get(key)?.config,
-  };
+  return (isKnown ? { steering: complete(schemaAt(SteeringSchema, level), row) } : {}) as Pick<Config, 'steering'>;
 }
 
 /** Reads one listener, pool, certificate or secret of the document by name. */
@@ -74,7 +85,7 @@ export function readServedItem<L extends ListName>(
   level = NEWEST_LEVEL,
 ): Config[L][number] | undefined {
   const found = servedRowsOf(state, list).get(name);
-  return found === undefined ? undefined : KINDS[list].complete(found, level, rowsIn(state).backend);
+  return found && KINDS[list].complete(found, level, (key) => state.backends.get(key)?.config);
 }
 
 /** Returns the names of the configured items in document order, followed by those of the provided items. */
@@ -93,16 +104,28 @@ export function readServedList<L extends ListName>(
   return servedNames(state, list).flatMap((name) => readServedItem(state, list, name, level) ?? []);
 }
 
-export function readList<L extends ListName>(state: ReadonlyState, list: L, level = NEWEST_LEVEL): Config[L][number][] {
-  return itemsOf(rowsIn(state), list, level);
+export function readList<L extends ListName>(
+  state: ReadonlyState,
+  list: L,
+  level = NEWEST_LEVEL,
+  overlay: Overlay = {},
+) {
+  const stored = rowsOf(state, list);
+  const backendOf = (key: string) => rowIn(overlay.backends, key, state.backends.get(key)?.config);
+  return (overlay.order?.[list] ?? state.order.get(list) ?? []).flatMap((name): Config[L][number][] => {
+    const row = rowIn<unknown>(overlay[list], name, stored.get(name)) as ListRows[L] | undefined;
+    return row === undefined ? [] : [KINDS[list].complete(row, level, backendOf)];
+  });
 }
 
 /** Reads the whole document for validation or rollback. It contains private keys and must not be sent in a response. */
-export function readConfig(state: ReadonlyState, level = NEWEST_LEVEL): Config {
+export function readConfig(state: ReadonlyState, level = NEWEST_LEVEL, overlay: Overlay = {}): Config {
+  const known = LIST_NAMES.filter((list) => isListKnownAt(list, level));
+  const lists: unknown = Object.fromEntries(known.map((list) => [list, readList(state, list, level, overlay)]));
   return {
-    ...listsOf(rowsIn(state), level),
-    settings: readSettings(state, level),
-    ...steeringPart(steeringOf(state), level),
+    ...(lists as Pick<Config, ListName>),
+    settings: readSettings(state, level, overlay),
+    ...steeringPart(overlay.steering ?? steeringOf(state), level),
   };
 }
 

@@ -16,15 +16,16 @@ import {
 import {
   BACKENDS_MAX_COUNT,
   compact,
+  dnsProviderErrors,
   ID_PATTERN,
   mergePatch,
   type RouteConfig,
   RouteSchema,
+  SettingsSchema,
   validateBackend,
   validateItem,
   validateRelations,
   validateSettings,
-  dnsProviderErrors,
   webhookErrors,
 } from '@flotilla/shared/schema';
 import { callHooks } from '../../../state/feature.ts';
@@ -35,12 +36,12 @@ import { isDiscovered } from './found-backends.ts';
 import { isUnused, validateInIsolation } from './item-relations.ts';
 import { isListKnownAt, KINDS, rowsOf } from './kinds.ts';
 import { providedRoutesPosition } from './merged-routes.ts';
-import type { Planned, ResourceCommand } from './plan-result.ts';
+import { invalid, type Planned, refused, type ResourceCommand } from './plan-result.ts';
 import { DEFAULT_SETTINGS, readBackend, readConfig, readItem, readSettings } from './reads.ts';
 import { nameOf } from './resource-version.ts';
 import { ambiguousKey, keyOfRoute, routesWithKey } from './route-keys.ts';
 import { planChangedRoutes, planRoutes } from './route-plan.ts';
-import { backendConfigRow, settingsRow } from './stored.ts';
+import { backendConfigRow } from './stored.ts';
 import { planSummary } from './summary.ts';
 
 const ID = new RegExp(ID_PATTERN, 'u');
@@ -57,15 +58,6 @@ export function planResource(state: ReadonlyState, command: ResourceCommand, lev
   return command.type === 'resource.delete'
     ? planDelete(state, { kind, name }, level)
     : planNamed(state, { ...command, kind }, level);
-}
-
-function refused(code: 'BAD_REQUEST' | 'NOT_FOUND' | 'CONFLICT' | 'ALREADY_EXISTS', message: string): Planned {
-  return { ok: false, code, message, details: [] };
-}
-
-function invalid(target: string, errors: readonly ErrorDetail[]): Planned {
-  const message = `${target} has ${errors.length} fault${errors.length === 1 ? '' : 's'}`;
-  return { ok: false, code: 'INVALID_CONFIG', message, details: errors };
 }
 
 /** True if a create-only put targets a resource that already exists. */
@@ -183,9 +175,7 @@ function planDelete(
   const items: readonly { readonly name: string }[] = config[list];
   const next: Config = { ...config, [list]: items.filter((item) => item.name !== name) };
   const related = validateRelations(next, level);
-  if (!related.ok) {
-    return { ok: false, code: 'CONFLICT', message: `${target} is in use`, details: related.errors };
-  }
+  if (!related.ok) return refused('CONFLICT', `${target} is in use`, related.errors);
   const plan = planDocument(state, next);
   return { ok: true, plan, target, summary: planSummary(state, plan), warnings: related.warnings };
 }
@@ -259,7 +249,7 @@ function planSettings(state: ReadonlyState, command: ResourceCommand, level: num
   ];
   if (errors.length > 0) return invalid('settings', errors);
   const plan = emptyPlan();
-  const row = settingsRow(validated.value);
+  const row = compact(SettingsSchema, validated.value);
   if (JSON.stringify(row) !== JSON.stringify(state.settings.get('settings') ?? DEFAULT_SETTINGS)) plan.settings = row;
   return { ok: true, plan, target: 'settings', summary: 'settings changed', warnings: [], created: false };
 }

@@ -7,7 +7,7 @@ import { listOf } from '@flotilla/shared';
 import { hashHex } from '../../../state/hash.ts';
 import { backendKey, type ReadonlyState } from '../../../state/state.ts';
 import type { BackendSet, ResourceRef } from './commands.ts';
-import type { Planned, ResourceCommand } from './plan-result.ts';
+import { type Planned, refused, type ResourceCommand } from './plan-result.ts';
 import { routesWithKey } from './route-keys.ts';
 
 export const VERSION_PATTERN = '^[0-9a-f]{16}$';
@@ -36,8 +36,7 @@ export function versionMismatch(state: ReadonlyState, command: ResourceCommand |
     command.type === 'backend.set' ? { kind: 'backend', name: command.id, pool: command.pool } : command;
   const version = resourceVersion(state, ref);
   if (version === command.ifVersion) return null;
-  const message = `${nameOf(ref)} ${version === undefined ? 'does not exist' : 'has changed'}`;
-  return { ok: false, code: 'VERSION_MISMATCH', message, details: [] };
+  return refused('VERSION_MISMATCH', `${nameOf(ref)} ${version === undefined ? 'does not exist' : 'has changed'}`);
 }
 
 export function nameOf({ kind, name, pool, listener = '' }: ResourceRef): string {

@@ -5,17 +5,7 @@
  *
  * The `level` parameter limits the result to the fields of that feature level, for callers that write it back.
  */
-import type {
-  BackendConfig,
-  ListenerConfig,
-  PoolConfig,
-  SettingsConfig,
-  SteeringConfig,
-  StoredBackend,
-  StoredListener,
-  StoredSettings,
-  StoredSteering,
-} from '@flotilla/shared';
+import type { BackendConfig, ListenerConfig, PoolConfig, StoredBackend, StoredListener } from '@flotilla/shared';
 import {
   BackendSchema,
   compact,
@@ -26,8 +16,6 @@ import {
   type RouteConfig,
   RouteSchema,
   schemaAt,
-  SettingsSchema,
-  SteeringSchema,
 } from '@flotilla/shared/schema';
 import type { PoolRow } from '../../../state/rows.ts';
 
@@ -50,10 +38,6 @@ export function completePool(row: PoolRow, backends: readonly StoredBackend[], l
   return complete(schemaAt(PoolSchema, level), { ...row, backends });
 }
 
-export function completeSettings(row: StoredSettings, level = NEWEST_LEVEL): SettingsConfig {
-  return complete(schemaAt(SettingsSchema, level), row);
-}
-
 export function backendConfigRow(backend: BackendConfig): StoredBackend {
   return compact(BackendSchema, backend);
 }
@@ -61,16 +45,4 @@ export function backendConfigRow(backend: BackendConfig): StoredBackend {
 /** Builds a pool row. It lists only backend IDs, because backends have their own rows. */
 export function poolRow(pool: PoolConfig): PoolRow {
   return { ...compact(PoolSchema, { ...pool, backends: [] }), backends: pool.backends.map(({ id }) => id) };
-}
-
-export function settingsRow(settings: SettingsConfig): StoredSettings {
-  return compact(SettingsSchema, settings);
-}
-
-export function completeSteering(row: StoredSteering, level = NEWEST_LEVEL): SteeringConfig {
-  return complete(schemaAt(SteeringSchema, level), row);
-}
-
-export function steeringRow(steering: SteeringConfig): StoredSteering {
-  return compact(SteeringSchema, steering);
 }
