@@ -7,7 +7,8 @@ import type { ApiContext } from '../../api/context.ts';
 import { callerOf, conditions, fresh, NoQuery } from '../../api/exchange.ts';
 import { addRoute } from '../../api/route.ts';
 import { noLeaderError } from '../../host/no-leader.ts';
-import { clusterLevel, commandLevel, TEXT_MAX_CHARS } from '../../state-machine/index.ts';
+import { commandLevel, TEXT_MAX_CHARS } from '../../state-machine/index.ts';
+import { needLevel } from '../configuration/index.ts';
 import { changeKeys, deactivate } from './account-changes.ts';
 import type { Issuer } from './issuer.ts';
 import type { AccountJob } from './job.ts';
@@ -16,11 +17,7 @@ import { ACCOUNT_FORWARD_MAX_MS } from './limits.ts';
 export function accountRoutes(app: FastifyInstance, api: ApiContext, issuerOf: () => Promise<Issuer | null>): void {
   async function onLeader<T>(request: FastifyRequest, change: (jobFor: (account: string) => AccountJob) => Promise<T>) {
     const host = api.host();
-    const level = commandLevel('acme.key-begin');
-    if (clusterLevel(host.state) < level) {
-      const hint = 'Upgrade all members first.';
-      throw new FlotillaError('CONFLICT', `changes of ACME accounts need feature level ${level}`, { hint });
-    }
+    await needLevel(host, commandLevel('acme.key-begin'), 'changes of ACME accounts');
     const { role, leader } = host.status();
     if (leader === null) throw noLeaderError(host);
     const issuer = role === 'leader' ? await issuerOf() : null;

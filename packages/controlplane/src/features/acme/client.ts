@@ -156,7 +156,7 @@ function responseError(url: string, { status, headers, text }: HttpResponse): Ac
   });
 }
 
-function parseJson<T>(text: string): T | null {
+export function parseJson<T>(text: string): T | null {
   try {
     const value: unknown = JSON.parse(text);
     return typeof value === 'object' ? (value as T | null) : null;

@@ -36,11 +36,8 @@ interface Due {
 export class Issuer {
   readonly #options: IssuerOptions;
   readonly #accounts = new Accounts();
-  readonly #jobs = new Map<string, Promise<void>>();
-  /** By queue. */
-  readonly #runningCounts = new Map<string, number>();
-  /** The record names of the running jobs in the hook's queue. A hook may keep only one value for a name. */
-  readonly #hookNames = new Map<string, readonly string[]>();
+  /** By certificate. `names` are those of the DNS records that a job changes. */
+  readonly #jobs = new Map<string, { queue: string; names: readonly string[]; done: Promise<void> }>();
   /** By directory and CA bundle. They are closed when no job is left. */
   readonly #clients = new Map<string, AcmeClient>();
   /** Early retries of the request for renewal information. A new leader starts counting again. */
@@ -65,7 +62,7 @@ export class Issuer {
     const state = this.#options.state();
     if (this.#isSuspended || state.meta.logTimeMs < this.#pausedUntilMs) return;
     const queues = new Queues(state, this.#options.dnsHook !== null);
-    if (queues.isSingle && this.#runningCounts.get(MAIN_QUEUE) === JOBS_MAX_COUNT) return;
+    if (queues.isSingle && this.#jobsIn(MAIN_QUEUE).length === JOBS_MAX_COUNT) return;
     const nowMs = this.#options.nowMs();
     const due: Due[] = [];
     for (const [id, row] of state.acmeCertificates.entries()) {
@@ -78,15 +75,16 @@ export class Issuer {
     for (const next of due.sort(byUrgency)) {
       const names = queues.isSingle ? [] : namesOf(state, next);
       const queue = queues.of(names);
-      const runningCount = this.#runningCounts.get(queue) ?? 0;
-      if (runningCount >= JOBS_MAX_COUNT) continue;
-      if (queue === HOOK_QUEUE) {
-        if (this.#hookNames.values().some((used) => used.some((name) => names.includes(name)))) continue;
-        this.#hookNames.set(next.id, names);
-      }
-      this.#runningCounts.set(queue, runningCount + 1);
-      this.#jobs.set(next.id, this.#start(next, queue));
+      const running = this.#jobsIn(queue);
+      if (running.length >= JOBS_MAX_COUNT) continue;
+      // A hook may keep only one value for a name.
+      if (queue === HOOK_QUEUE && running.some((job) => job.names.some((name) => names.includes(name)))) continue;
+      this.#jobs.set(next.id, { queue, names, done: this.#start(next) });
     }
+  }
+
+  #jobsIn(queue: string) {
+    return [...this.#jobs.values()].filter((job) => job.queue === queue);
   }
 
   /** Abandons all jobs. The next leader continues them. */
@@ -107,7 +105,7 @@ export class Issuer {
     const { signal } = this.#controller;
     const limited = AbortSignal.any([signal, AbortSignal.timeout(ACCOUNT_CHANGE_MAX_MS)]);
     try {
-      await Promise.all(this.#jobs.values());
+      await Promise.all(this.#jobs.values().map(({ done }) => done));
       const result = await change((account) => ({
         ...this.#options,
         propose: this.#asLeader(propose, signal),
@@ -145,7 +143,7 @@ export class Issuer {
     };
   }
 
-  async #start(due: Due, queue: string): Promise<void> {
+  async #start(due: Due): Promise<void> {
     const { state, log, isLeader } = this.#options;
     const { signal } = this.#controller;
     try {
@@ -158,8 +156,6 @@ export class Issuer {
       }
     }
     this.#jobs.delete(due.id);
-    this.#hookNames.delete(due.id);
-    this.#runningCounts.set(queue, (this.#runningCounts.get(queue) ?? 1) - 1);
     if (!signal.aborted && isLeader()) this.run();
     if (this.isIdle) this.#closeClients();
   }

@@ -4,6 +4,7 @@ import { domainToASCII, domainToUnicode } from 'node:url';
 import { errorText } from '@flotilla/shared';
 import { sendRequest } from '@flotilla/shared/runtime';
 import { absolute } from '@flotilla/shared/schema';
+import { parseJson } from '../client.ts';
 import { retryAfterMs } from '../errors.ts';
 import { REQUEST_TIMEOUT_MS, RESPONSE_MAX_BYTES } from '../limits.ts';
 import { nameServerAt, type ResolverView } from './lookups.ts';
@@ -130,7 +131,8 @@ export class CloudflareProvider implements DnsProvider, DnsView {
       }).catch((error: unknown) => {
         throw providerError(`cannot reach Cloudflare: ${errorText(error)}`);
       });
-      const envelope = parseEnvelope(text);
+      // An outage is reported with an HTML page.
+      const envelope = parseJson<Envelope>(text) ?? { success: false };
       const errors = flatten(envelope.errors);
       if ((status < 300 && envelope.success !== false) || errors.some(({ code }) => harmless.includes(code)))
         return envelope;
@@ -147,13 +149,4 @@ export class CloudflareProvider implements DnsProvider, DnsView {
 function flatten(errors: unknown): ApiError[] {
   const list = (Array.isArray(errors) ? errors : []) as readonly (ApiError | null)[];
   return list.flatMap((error) => (error?.message === undefined ? [] : [error, ...flatten(error.error_chain)]));
-}
-
-function parseEnvelope(text: string): Envelope {
-  try {
-    return (JSON.parse(text) as Envelope | null) ?? {};
-  } catch {
-    // An outage is reported with an HTML page.
-    return { success: false };
-  }
 }
