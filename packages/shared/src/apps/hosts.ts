@@ -30,4 +30,5 @@ export const isForHost = (route: Route, host: string): boolean =>
 /** Whether the route has conditions other than its host. */
 export const isConditional = (route: Route): boolean => !isWholeSite(requestSet(route.match));
 
-export const servesHttp = ({ protocol }: Listener): boolean => protocol === 'http' || protocol === 'https';
+export const servesHttp = ({ protocol }: Pick<Listener, 'protocol'>): boolean =>
+  protocol === 'http' || protocol === 'https';

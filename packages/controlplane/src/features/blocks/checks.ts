@@ -10,6 +10,7 @@ import {
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import { steeringOf } from '../configuration/state/index.ts';
 import { containerGateways } from './gateways.ts';
+import { listText } from './state/blocks.ts';
 
 /** Shorter prefixes exceed the allocations of most providers, and are more likely a typing error. */
 const UNFORCED_MIN_BITS = { ipv4: 16, ipv6: 32 };
@@ -92,7 +93,4 @@ export function blockWarnings(state: ReadonlyState, networks: Networks, nodes: R
   ];
 }
 
-function someOf(names: readonly string[]): string {
-  const moreCount = names.length - NAMED_MAX_COUNT;
-  return names.slice(0, NAMED_MAX_COUNT).join(', ') + (moreCount > 0 ? ` and ${moreCount} more` : '');
-}
+const someOf = (names: readonly string[]): string => listText(names, NAMED_MAX_COUNT);

@@ -2,7 +2,7 @@
  * Replaces the credentials that all nodes share, and compares the loaded ones with the files on disk.
  * @dependsOn acme, configuration, providers
  */
-import { sample } from '../../metrics/exposition.ts';
+import { gauge } from '../../metrics/node-families.ts';
 import type { Feature } from '../../node/feature.ts';
 import { findingOf, WORK_GRACE_MS } from '../../node/finding.ts';
 import type { ReadonlyState } from '../../state-machine/index.ts';
@@ -13,8 +13,6 @@ import { rotateCommand, unfinishedRotation, unfinishedText } from './state/rotat
 
 export { readArchives } from './archives.ts';
 
-const RELOAD_METRIC = 'flotilla_last_reload_successful';
-
 export const credentials: Feature = (node) => {
   const { nodeId } = node.settings;
   const own = new OwnCredentials(node);
@@ -22,14 +20,10 @@ export const credentials: Feature = (node) => {
     [...credentialReports.entries()].filter(([id]) => id !== nodeId && members.has(id));
   return {
     routes: (app) => credentialRoutes(app, { node, own, survey: surveyOf(node, own) }),
-    metrics: () => [
-      {
-        name: RELOAD_METRIC,
-        help: '0 if the latest reload of tokens, certificates and keys failed, otherwise 1.',
-        type: 'gauge',
-        lines: [sample(RELOAD_METRIC, {}, node.credentials.current.reloadError ? 0 : 1)],
-      },
-    ],
+    metrics() {
+      const help = '0 if the latest reload of tokens, certificates and keys failed, otherwise 1.';
+      return [gauge('last_reload_successful', help, node.credentials.current.reloadError ? 0 : 1)];
+    },
     clusterFindings(state) {
       const code = 'credentials-incomplete';
       // This node's own error must also appear without a quorum.

@@ -1,9 +1,9 @@
 /** The API routes that check, reload and replace the credentials of the cluster. */
-import { CREDENTIAL_KINDS, FlotillaError } from '@flotilla/shared';
+import { FlotillaError } from '@flotilla/shared';
 import { closed } from '@flotilla/shared/schema';
-import type { FastifyInstance, FastifyRequest } from 'fastify';
+import type { FastifyInstance } from 'fastify';
 import Type from 'typebox';
-import { callerOf, NoQuery, type RequestOrigin } from '../../api/exchange.ts';
+import { NoQuery, originOf } from '../../api/exchange.ts';
 import { addRoute } from '../../api/route.ts';
 import { CALL_FIELD } from '../../rpc/node-identity.ts';
 import { advanceRotation, type StepRequest, viewOf } from './advance-rotation.ts';
@@ -11,25 +11,14 @@ import { tokenId } from './fingerprints.ts';
 import { allReports, AS_MEMBER, currentHost, memberReplicas } from './members.ts';
 import { neededKeyIds, reseal } from './reseal.ts';
 import { checkRestart } from './restart-check.ts';
-import { type RotationServices, type StartRequest, startRotation } from './start-rotation.ts';
+import { type RotationServices, StartBody, type StartRequest, startRotation } from './start-rotation.ts';
 import { unfinishedRotation } from './state/rotation.ts';
 import { sealTransfer } from './transfer.ts';
 
-const flag = (description: string) => Type.Optional(Type.Boolean({ description }));
-const pem = Type.String({ maxLength: 16_384 });
 const hex = Type.String({ pattern: '^[0-9a-f]{1,256}$' });
 
-const StartBody = closed({
-  kind: Type.Enum([...CREDENTIAL_KINDS, 'all']),
-  external: flag('The operator changes the files, and the cluster only confirms each step.'),
-  restart: flag('Starts an unfinished rotation over, with other credentials.'),
-  removeExpired: flag('Starts even if that keeps expired nodes out.'),
-  token: Type.Optional(Type.String({ pattern: '^[0-9a-f]{64}$', description: 'The new admin token.' })),
-  ca: Type.Optional(closed({ certPem: pem, keyPem: pem })),
-});
 const StepBody = closed({ id: Type.String({ maxLength: 64 }) });
 
-const originOf = (request: FastifyRequest): RequestOrigin => ({ author: callerOf(request).actor, source: request.ip });
 const forAdmins = (summary: string, schema: object = {}) =>
   ({ config: { role: 'admin' }, schema: { tags: ['cluster'], summary, querystring: NoQuery, ...schema } }) as const;
 

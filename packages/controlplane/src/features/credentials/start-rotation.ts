@@ -2,6 +2,8 @@
 import { createPrivateKey, randomBytes, randomUUID, X509Certificate } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import { CREDENTIAL_KINDS, CREDENTIAL_NAMES, type CredentialKind, FlotillaError } from '@flotilla/shared';
+import { closed } from '@flotilla/shared/schema';
+import Type, { type Static } from 'typebox';
 import type { RequestOrigin } from '../../api/exchange.ts';
 import { type ClusterHost, nameOf } from '../../host/cluster-host.ts';
 import type { NodeServices } from '../../node/feature.ts';
@@ -23,15 +25,18 @@ export interface RotationServices {
   readonly survey: SurveyMembers;
 }
 
-export interface StartRequest {
-  readonly kind: CredentialKind | 'all';
-  readonly external?: boolean;
-  readonly restart?: boolean;
-  readonly removeExpired?: boolean;
-  /** The client creates the token, so that no route has to reveal it to holders of the old one. */
-  readonly token?: string;
-  readonly ca?: TlsFiles;
-}
+const flag = (description: string) => Type.Optional(Type.Boolean({ description }));
+const pem = Type.String({ maxLength: 16_384 });
+export const StartBody = closed({
+  kind: Type.Enum([...CREDENTIAL_KINDS, 'all']),
+  external: flag('The operator changes the files, and the cluster only confirms each step.'),
+  restart: flag('Starts an unfinished rotation over, with other credentials.'),
+  removeExpired: flag('Starts even if that keeps expired nodes out.'),
+  // The client creates the token, so that no route has to reveal it to holders of the old one.
+  token: Type.Optional(Type.String({ pattern: '^[0-9a-f]{64}$', description: 'The new admin token.' })),
+  ca: Type.Optional(closed({ certPem: pem, keyPem: pem })),
+});
+export type StartRequest = Static<typeof StartBody>;
 
 export async function startRotation(
   { node, own, survey }: RotationServices,

@@ -1,5 +1,5 @@
 /** Parses the `flotilla.*` labels of a container. */
-import { isHostName, type PoolInput } from '@flotilla/shared';
+import { isHostName, type PoolInput, PORT_MAX } from '@flotilla/shared';
 import { ID_PATTERN, TEXT_MAX_CHARS, WEIGHT_MAX } from '@flotilla/shared/schema';
 import { resourceName } from '../providers/index.ts';
 
@@ -10,7 +10,6 @@ export const PROJECT_LABEL = 'com.docker.compose.project';
 const ONEOFF_LABEL = 'com.docker.compose.oneoff';
 const KNOWN_LABELS = ['enable', 'pool', 'port', 'network', 'weight', 'health', 'host', 'path', 'listener'];
 const DEFAULT_LISTENER = 'web';
-const PORT_MAX = 65_535;
 const ROUTES_MAX_COUNT = 100;
 const QUOTE_MAX_CHARS = 80;
 const HEALTH_INTERVAL_MS = 2_000;

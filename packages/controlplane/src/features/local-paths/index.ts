@@ -13,7 +13,7 @@ import { type Allowed, checkPaths } from './check-members.ts';
 import { PathInspector, type PathReport } from './inspect.ts';
 import { Lacks } from './lacks.ts';
 import { unusableRoots } from './new-roots.ts';
-import { configuredPaths, type LocalPath, neededPaths } from './references.ts';
+import { configuredPaths, type LocalPath } from './references.ts';
 
 const RootQuery = closed({
   root: Type.Optional(Type.String({ description: 'A root to check instead of the configured paths.' })),
@@ -73,7 +73,7 @@ export const localPaths: Feature = ({ api, settings }) => {
     attach(member) {
       let needed: readonly LocalPath[] | null = null;
       const lacks = new Lacks(async () => {
-        needed ??= neededPaths(member.host.state);
+        needed ??= [...configuredPaths(member.host.state, { inService: true }).values()];
         return needed.length === 0 ? [] : inspector.inspect(needed);
       });
       return {

@@ -22,19 +22,13 @@ export const SETTING_NAMES = {
   socketDirs: 'socketDirs (FLOTILLA_SOCKET_DIRS)',
 };
 
-export function configuredPaths(state: ReadonlyState): Found {
+/** `inService` leaves out the sockets of backends that are out of service. */
+export function configuredPaths(state: ReadonlyState, { inService = false } = {}): Found {
   const found: Found = new Map();
   for (const [, listener] of state.listeners.entries()) collect(listener, '', found);
-  for (const [, { config }] of state.backends.entries()) collect(config, '', found);
+  for (const [, { config }] of state.backends.entries())
+    if (!inService || config.state === 'enabled') collect(config, '', found);
   return found;
-}
-
-/** Like `configuredPaths`, but without the sockets of backends that are out of service. */
-export function neededPaths(state: ReadonlyState): LocalPath[] {
-  const found: Found = new Map();
-  for (const [, listener] of state.listeners.entries()) collect(listener, '', found);
-  for (const [, { config }] of state.backends.entries()) if (config.state === 'enabled') collect(config, '', found);
-  return [...found.values()];
 }
 
 export function addedPaths(state: ReadonlyState, draft: Draft): LocalPath[] {

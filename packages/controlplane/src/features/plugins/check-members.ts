@@ -6,33 +6,23 @@
  */
 import { type ApiResponse, type ErrorDetail, errorText, FlotillaError, LEVEL_OF } from '@flotilla/shared';
 import { ERRORS_MAX_COUNT } from '@flotilla/shared/schema';
-import { listPlugins, missingPluginText } from '@flotilla/shared/runtime';
+import { missingPluginText } from '@flotilla/shared/runtime';
 import type { FastifyRequest } from 'fastify';
 import type { ApiContext } from '../../api/context.ts';
 import { callerOf, type WriteParameters } from '../../api/exchange.ts';
 import type { Draft } from '../../host/cluster-host.ts';
-import type { ControlSettings } from '../../ports.ts';
 import { clusterLevel } from '../../state-machine/index.ts';
 import { addedPlugins } from './references.ts';
 
 type Inventory = ApiResponse<'GET /v1/plugins'>;
-
-interface PluginContext extends ApiContext {
-  /** Lists the plug-ins of this node. */
-  plugins(): Inventory;
-}
-
-export function withPlugins(api: ApiContext, settings: ControlSettings): PluginContext {
-  const { nodeId: node, pluginDir: directory = null, witness = false } = settings;
-  return { ...api, plugins: () => ({ node, directory, witness, items: listPlugins(directory) }) };
-}
 
 /**
  * Throws CONFLICT if a live member lacks a new plug-in or does not respond, unless the request has `force`. Returns
  * warnings about what was accepted. A member that is down does not block the change, and checks itself when it returns.
  */
 export async function checkPlugins(
-  context: PluginContext,
+  context: ApiContext,
+  ownInventory: () => Inventory,
   request: FastifyRequest,
   draft: Draft,
 ): Promise<ErrorDetail[]> {
@@ -47,7 +37,9 @@ export async function checkPlugins(
     });
   const errorsOf = async (id: string): Promise<ErrorDetail[]> => {
     try {
-      const { witness, items, directory } = await inventoryOf(context, request, id);
+      const call = { method: 'GET', path: '/v1/plugins', caller: callerOf(request) } as const;
+      const { witness, items, directory } =
+        id === context.nodeId ? ownInventory() : ((await context.callMember(id, call)) as Inventory);
       return forEach((name) =>
         witness || items.includes(name) ? null : `${id}: ${missingPluginText(directory, name)}`,
       );
@@ -69,9 +61,4 @@ export async function checkPlugins(
     details: errors.flat().slice(0, ERRORS_MAX_COUNT),
     hint: 'Copy the plug-in into the pluginDir of these nodes. With --force (?force=true) the change is made anyway, and they are not ready until they have it.',
   });
-}
-
-async function inventoryOf(context: PluginContext, request: FastifyRequest, id: string): Promise<Inventory> {
-  if (id === context.nodeId) return context.plugins();
-  return (await context.callMember(id, { method: 'GET', path: '/v1/plugins', caller: callerOf(request) })) as Inventory;
 }

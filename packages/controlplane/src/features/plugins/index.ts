@@ -2,15 +2,17 @@
  * Reports which plug-ins this node has, and takes it out of service while it lacks one that the configuration uses.
  * @dependsOn configuration
  */
+import { listPlugins } from '@flotilla/shared/runtime';
 import { NoQuery } from '../../api/exchange.ts';
 import { addRoute } from '../../api/route.ts';
 import type { Feature } from '../../node/feature.ts';
-import { checkPlugins, withPlugins } from './check-members.ts';
+import { checkPlugins } from './check-members.ts';
 import { MissingPlugins } from './missing-plugins.ts';
 import { configuredPlugins } from './references.ts';
 
 export const plugins: Feature = ({ api, settings, log }) => {
-  const context = withPlugins(api, settings);
+  const { nodeId: node, pluginDir: directory = null, witness = false } = settings;
+  const inventory = () => ({ node, directory, witness, items: listPlugins(directory) });
   return {
     routes(app) {
       addRoute(
@@ -20,13 +22,13 @@ export const plugins: Feature = ({ api, settings, log }) => {
           config: { role: 'viewer' },
           schema: { tags: ['node'], summary: 'List the plug-ins of this node', querystring: NoQuery },
         },
-        () => context.plugins(),
+        inventory,
       );
     },
-    checkChange: (request, draft) => checkPlugins(context, request, draft),
+    checkChange: (request, draft) => checkPlugins(api, inventory, request, draft),
     attach({ host }) {
-      if (settings.witness === true) return {};
-      const missing = new MissingPlugins(settings.pluginDir ?? null, log);
+      if (witness) return {};
+      const missing = new MissingPlugins(directory, log);
       return {
         onRouting({ listeners }, removed) {
           if (removed === undefined || listeners.length + removed.listeners.length > 0)

@@ -4,23 +4,19 @@
  */
 import { type AnyRoute, isProtected, type StoredListener } from '@flotilla/shared';
 import { routeFindings } from '@flotilla/shared/runtime';
-import type { ReadonlyState } from '../../state-machine/index.ts';
+import { DigestCache, type ReadonlyState } from '../../state-machine/index.ts';
 import { mergeRoutes, readProvidedRoutes } from '../configuration/state/index.ts';
 import { CONFLICT_WARNINGS_MAX_COUNT } from './limits.ts';
 
-/** The status is read far more often than routes change. `digest` is that of the provided routes. */
-const cache = new WeakMap<StoredListener, { readonly digest: string; readonly warnings: string[] }>();
+/** The status is read far more often than routes change. */
+const cache = new DigestCache<string[]>();
 
 export function lostProtection(state: ReadonlyState): string[] {
   const { size, lo, hi } = state.providedRoutes;
   if (size === 0) return [];
-  const digest = `${lo} ${hi}`;
-  const all = [...state.listeners.entries()].flatMap(([, listener]) => {
-    const cached = cache.get(listener);
-    const warnings = cached?.digest === digest ? cached.warnings : warningsOf(state, listener);
-    cache.set(listener, { digest, warnings });
-    return warnings;
-  });
+  const all = [...state.listeners.entries()].flatMap(([, row]) =>
+    cache.get(row, [lo, hi], () => warningsOf(state, row)),
+  );
   return all.slice(0, CONFLICT_WARNINGS_MAX_COUNT);
 }
 

@@ -23,7 +23,7 @@ export class SourceStore implements ResourceStore<Resource> {
   readonly #source: Source;
   readonly #sealing: Sealing;
   #sealed = new WeakMap<Resource, Submission>();
-  #checked = new WeakMap<Resource, Submission>();
+  readonly #checked = new WeakMap<Submission, Submission>();
   /** The encryption key of the cached submissions. */
   #keyId: string | null = null;
 
@@ -113,13 +113,11 @@ export class SourceStore implements ResourceStore<Resource> {
 
   #seal(resource: Resource): Submission {
     const { currentId } = this.#sealing.keyring;
-    if (currentId !== this.#keyId)
-      [this.#keyId, this.#sealed, this.#checked] = [currentId, new WeakMap(), new WeakMap()];
+    if (currentId !== this.#keyId) [this.#keyId, this.#sealed] = [currentId, new WeakMap()];
     return this.#sealed.getOrInsertComputed(resource, () => sealResource(this.#sealing, resource));
   }
 
   #check(resource: Resource): Submission {
-    const sealed = this.#seal(resource);
-    return this.#checked.getOrInsertComputed(resource, () => checkSubmission(sealed, resource));
+    return this.#checked.getOrInsertComputed(this.#seal(resource), (sealed) => checkSubmission(sealed, resource));
   }
 }

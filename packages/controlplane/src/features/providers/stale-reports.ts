@@ -38,9 +38,9 @@ export async function withdrawStaleReports(host: ClusterHost, log: Logger): Prom
 
 /** Each resource comes before those that it refers to. */
 export function keysForRemoval(state: ReadonlyState, source: Source): ResourceKey[] {
-  return readSubmissions(state, source)
-    .map(({ kind, name }) => ({ kind, name }))
-    .toSorted((a, b) => REMOVAL_ORDER.indexOf(a.kind) - REMOVAL_ORDER.indexOf(b.kind));
+  return readSubmissions(state, source).toSorted(
+    (a, b) => REMOVAL_ORDER.indexOf(a.kind) - REMOVAL_ORDER.indexOf(b.kind),
+  );
 }
 
 /** Returns the lists of `source` that change, because an endpoint is replaced or no check vouches for it. */

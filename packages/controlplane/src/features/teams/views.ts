@@ -12,7 +12,7 @@ import {
   routeId,
   type Usage,
 } from '@flotilla/shared';
-import { covers, siteOf } from '@flotilla/shared/apps';
+import { covers, servesHttp, siteOf } from '@flotilla/shared/apps';
 import type { Holdings, ItemKind } from '../apps/index.ts';
 import { compiledRoute } from '../configuration/state/index.ts';
 import { isOwnGuard } from './checks.ts';
@@ -31,8 +31,6 @@ export const only =
 export const named = (kind: ItemKind) => only<{ readonly name: string }>(({ name }, { own }) => own.has(kind, name));
 export const ofPools = only<{ readonly pool: string }>(({ pool }, { own }) => own.has('pool', pool));
 
-const isHttp = ({ protocol }: { readonly protocol: string }): boolean => protocol === 'http' || protocol === 'https';
-
 /** An app can also depend on a certificate of the cluster, such as a wildcard. */
 function concernsApps(own: Holdings, name: string): boolean {
   const row = own.state.certificates.get(name);
@@ -50,7 +48,7 @@ export const status = (body: NodeStatus, { own }: Call): NodeStatus => ({
 
 /** A team needs the ports of all HTTP listeners to place its apps, but none of their rules. */
 export function listeners<L extends Config['listeners'][number]>(all: readonly L[], own: Holdings): L[] {
-  return all.filter(isHttp).map(({ name, port, protocol, addresses, tls, routes }) => {
+  return all.filter(servesHttp).map(({ name, port, protocol, addresses, tls, routes }) => {
     const certificates = tls?.certificates.filter((each) => own.has('certificate', each));
     const ownRoutes = routes.filter((route) => own.has('host', siteOf(route)));
     const shown = { name, port, protocol, addresses, tls: tls && { certificates }, filters: [], routes: ownRoutes };
@@ -129,7 +127,7 @@ export function topology(body: ApiResponse<'GET /v1/topology'>, { own }: Call): 
   const pools = body.pools.filter(({ name }) => own.has('pool', name));
   return {
     revision: body.revision,
-    listeners: body.listeners.filter(isHttp).map((listener) => ({
+    listeners: body.listeners.filter(servesHttp).map((listener) => ({
       ...listener,
       routes: listener.routes.filter(({ host, owner }) => owner === undefined && own.has('host', host ?? '')),
     })),

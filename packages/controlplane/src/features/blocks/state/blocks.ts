@@ -75,9 +75,10 @@ function record(context: Context, addresses: readonly string[], summary: string)
   return ok(context, true);
 }
 
-function listText(addresses: readonly string[]): string {
-  const moreCount = addresses.length - AUDITED_ADDRESSES_COUNT;
-  return addresses.slice(0, AUDITED_ADDRESSES_COUNT).join(', ') + (moreCount > 0 ? ` and ${moreCount} more` : '');
+/** The audit trail stores this text. */
+export function listText(names: readonly string[], maxCount = AUDITED_ADDRESSES_COUNT): string {
+  const moreCount = names.length - maxCount;
+  return names.slice(0, maxCount).join(', ') + (moreCount > 0 ? ` and ${moreCount} more` : '');
 }
 
 function ttlText(ttlMs: number): string {

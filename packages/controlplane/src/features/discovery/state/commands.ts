@@ -23,10 +23,8 @@ export interface DiscoveryPut extends Envelope {
   readonly absenceMs?: number;
 }
 
-export type DiscoveryFeatureCommand = DiscoveryPut;
-
 declare module '../../../state/commands.ts' {
   interface CommandsByFeature {
-    readonly discovery: DiscoveryFeatureCommand;
+    readonly discovery: DiscoveryPut;
   }
 }

@@ -6,13 +6,13 @@ import type { StateFeature } from '../../../state/feature.ts';
 import { backendKey } from '../../../state/state.ts';
 import { Table } from '../../../state/table.ts';
 import { isDiscovered } from '../../configuration/state/index.ts';
-import type { DiscoveryFeatureCommand } from './commands.ts';
+import type { DiscoveryPut } from './commands.ts';
 import { applyDiscovery, discoveredBy, expireRetainedOverrides, reconcileDiscoveredBackends } from './discovery.ts';
 import type { DiscoveryTables } from './tables.ts';
 
 const srvNumber = Type.Integer({ minimum: 0, maximum: 65_535 });
 
-export const discoveryState: StateFeature<DiscoveryFeatureCommand, DiscoveryTables> = {
+export const discoveryState: StateFeature<DiscoveryPut, DiscoveryTables> = {
   tables: () => ({
     discoveries: new Table('discoveries'),
     absentees: new Table('absentees'),

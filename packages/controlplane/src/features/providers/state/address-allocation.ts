@@ -2,7 +2,7 @@
  * Allocates virtual addresses from `steering.addressRanges`. An owner keeps its address for as long as that satisfies
  * its request, and no change of the configuration can take it away.
  */
-import type { AddressRange, ErrorDetail, RangeUsage, StoredSteering } from '@flotilla/shared';
+import { type AddressRange, type ErrorDetail, isSame, type RangeUsage, type StoredSteering } from '@flotilla/shared';
 import {
   ADDRESSES_MAX_COUNT,
   canonicalIp,
@@ -32,7 +32,6 @@ import {
 } from '../../configuration/state/index.ts';
 import { notifyLease } from '../../locks/state/index.ts';
 import type { AddressRequest } from './resources.ts';
-import { isSameJson } from './reviewer.ts';
 
 /** An address that was released longer ago than this many others counts as never used. */
 const RELEASED_MAX_COUNT = 256;
@@ -79,7 +78,7 @@ export function allocateAddress(context: Context, name: string, request: Address
   const row = allocationsOf(state);
   const at = row.allocated.findIndex((other) => other.name === name && other.ip === ip);
   if (at !== -1) {
-    if (!isSameJson(row.allocated[at], allocation))
+    if (!isSame(row.allocated[at], allocation))
       write(context, name, { ...row, allocated: row.allocated.with(at, allocation) });
     return null;
   }

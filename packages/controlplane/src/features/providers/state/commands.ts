@@ -35,10 +35,8 @@ export interface ProviderUpdate extends Envelope, Source {
   readonly remove: readonly ResourceKey[];
 }
 
-export type ProvidersFeatureCommand = ProviderUpdate;
-
 declare module '../../../state/commands.ts' {
   interface CommandsByFeature {
-    readonly providers: ProvidersFeatureCommand;
+    readonly providers: ProviderUpdate;
   }
 }

@@ -1,5 +1,5 @@
 /** Turns the endpoints that all sources report for a pool into its backends. */
-import { type BackendConfig, isObject, isSocketAddress, LEVEL_OF, type StoredBackend } from '@flotilla/shared';
+import { type BackendConfig, isObject, isSame, isSocketAddress, LEVEL_OF, type StoredBackend } from '@flotilla/shared';
 import { BACKENDS_MAX_COUNT, validateBackend } from '@flotilla/shared/schema';
 import type { Context } from '../../../state/context.ts';
 import { clusterLevel } from '../../../state/feature-level.ts';
@@ -18,7 +18,7 @@ import {
 } from '../../configuration/state/index.ts';
 import { reviewBackend, reviewOutages, shedsSessions } from '../../health/state/index.ts';
 import { REPLACED } from './commands.ts';
-import { type Attempt, isSameJson, rejected, type Reviewer, roomFor } from './reviewer.ts';
+import { type Attempt, rejected, type Reviewer, roomFor } from './reviewer.ts';
 import type { Claim } from './tables.ts';
 
 const STATES: ReadonlyMap<unknown, BackendConfig['state']> = new Map([
@@ -48,7 +48,7 @@ export const reviewEndpoints: Reviewer = (context, { name, claims }) => {
     .filter((id) => writeEndpoint(context, name, wanted.get(id) as WantedBackend));
   if (ids.length === 0) state.endpoints.delete(name);
   else state.endpoints.set(name, ids);
-  if (!isSameJson(before, ids)) markPool(context, name);
+  if (!isSame(before, ids)) markPool(context, name);
   reviewOutages(context, name);
   const isFull = ids.length < wanted.size;
   return {
@@ -132,13 +132,13 @@ function writeEndpoint(context: Context, pool: string, { config: wanted, isExiti
     ...(isTerminating && { stateIfReady }),
     ...(isExiting && { isExiting }),
   };
-  if (isSameJson(present?.config, config) && isSameJson(previous, discovered)) return true;
+  if (isSame(present?.config, config) && isSame(previous, discovered)) return true;
   const wasShedding = shedsSessions(state, key);
   const needsVerdict = writeBackend(context, key, config);
   state.backends.set(key, { ...(state.backends.get(key) as BackendRow), discovered });
   if (needsVerdict) reviewBackend(context, key);
   // A delta carries weights and states. Anything else needs a snapshot of the pool.
-  const isSameOtherwise = isSameJson({ ...present?.config, weight: config.weight, state: config.state }, config);
+  const isSameOtherwise = isSame({ ...present?.config, weight: config.weight, state: config.state }, config);
   if (!isSameOtherwise || wasShedding !== shedsSessions(state, key)) markPool(context, pool);
   return true;
 }

@@ -4,7 +4,7 @@ import Type from 'typebox';
 import { commandSchema, nodeIdField, textField } from '../../../state/command-schema.ts';
 import type { StateFeature } from '../../../state/feature.ts';
 import { Table } from '../../../state/table.ts';
-import { type ProvidersFeatureCommand, UPDATE_MAX_COUNT } from './commands.ts';
+import { type ProviderUpdate, UPDATE_MAX_COUNT } from './commands.ts';
 import { ownershipError, planConflicts, reviewAfterPlan } from './configured.ts';
 import { KINDS_IN_ORDER, rebuildDependents, reviewRejected } from './review.ts';
 import { redactSubmission, redactUpdate } from './secrecy.ts';
@@ -27,7 +27,7 @@ const submission = closed({
   error: Type.Optional(textField),
 });
 
-export const providersState: StateFeature<ProvidersFeatureCommand, ProviderTables> = {
+export const providersState: StateFeature<ProviderUpdate, ProviderTables> = {
   tables: () => ({
     submissions: new Table('submissions'),
     rejections: new Table('rejections'),

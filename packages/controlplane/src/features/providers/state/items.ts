@@ -3,6 +3,7 @@ import {
   type CertificateConfig,
   type Config,
   isObject,
+  isSame,
   type ListName,
   type PoolConfig,
   type SecretConfig,
@@ -25,7 +26,7 @@ import { reviewBackend } from '../../health/state/index.ts';
 import { checkListener, socketsOf } from './listeners.ts';
 import { resourceKey, yieldsToConfiguration } from './reads.ts';
 import { needsOf, outlineOf, relationError } from './relations.ts';
-import { type Attempt, isSameJson, rejected, type Review, roomFor, selectClaim } from './reviewer.ts';
+import { type Attempt, rejected, type Review, roomFor, selectClaim } from './reviewer.ts';
 import type { SubmissionRow } from './tables.ts';
 
 type Item<L extends ListName> = Config[L][number];
@@ -60,7 +61,7 @@ export function reviewItem(context: Context, row: SubmissionRow, list: ListName)
   const after = winner?.value;
   if (winner === undefined) state.owners.delete(key);
   else state.owners.set(key, winner.owner);
-  if (isSameJson(before, after)) return { reasons, needs, changed: [] };
+  if (isSame(before, after)) return { reasons, needs, changed: [] };
   write(context, list, name, after);
   const changed = outlineOf(before) === outlineOf(after) ? [] : [key];
   if (before !== undefined && (after === undefined || socketsOf(before) !== socketsOf(after)))

@@ -1,6 +1,6 @@
 /** Reads what providers have submitted, and who owns a resource. */
 import type { ReadonlyState } from '../../../state/state.ts';
-import type { Source, Submission } from './commands.ts';
+import type { Source } from './commands.ts';
 import type { ResourceKey } from './resources.ts';
 import type { Rejection, SubmissionRow } from './tables.ts';
 
@@ -13,12 +13,10 @@ export function isSameSource(a: Source, b: Source): boolean {
 }
 
 /** Returns all resources of a source, including rejected ones. It visits the resources of all sources. */
-export function readSubmissions(state: ReadonlyState, source: Source): Omit<Submission, 'value'>[] {
-  const found: Omit<Submission, 'value'>[] = [];
-  for (const [, { kind, name, claims }] of state.submissions.entries()) {
-    const claim = claims.find((other) => isSameSource(other, source));
-    if (claim !== undefined) found.push({ kind, name, object: claim.object, fingerprint: claim.fingerprint });
-  }
+export function readSubmissions(state: ReadonlyState, source: Source): ResourceKey[] {
+  const found: ResourceKey[] = [];
+  for (const [, { kind, name, claims }] of state.submissions.entries())
+    if (claims.some((claim) => isSameSource(claim, source))) found.push({ kind, name });
   return found;
 }
 

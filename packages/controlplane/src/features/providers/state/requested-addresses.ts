@@ -1,12 +1,12 @@
 /** Connects submitted `address` resources to the allocator. */
 import { isObject } from '@flotilla/shared';
-import { checkShape, ErrorCollector, ID_PATTERN, schemaAt } from '@flotilla/shared/schema';
+import { ID_PATTERN, schemaAt } from '@flotilla/shared/schema';
 import { clusterLevel } from '../../../state/feature-level.ts';
 import { allocatedIp } from '../../configuration/state/index.ts';
 import { AddressRequestSchema, allocateAddress, releaseAddress } from './address-allocation.ts';
 import { resourceKey } from './reads.ts';
 import type { AddressRequest } from './resources.ts';
-import { rejected, type Reviewer, roomFor, selectClaim } from './reviewer.ts';
+import { readShape, type Reviewer, roomFor, selectClaim } from './reviewer.ts';
 
 const NAME = new RegExp(ID_PATTERN);
 
@@ -21,12 +21,10 @@ export const reviewAddress: Reviewer = (context, row) => {
   const before = allocatedIp(context.state, name);
   const { winner, reasons } = selectClaim(claims, ({ value }) => {
     if (!NAME.test(name)) return { reason: `the name must match ${ID_PATTERN}` };
-    const errors = new ErrorCollector();
-    const schema = schemaAt(AddressRequestSchema, clusterLevel(context.state));
-    const request = checkShape(schema, value ?? {}, errors) as AddressRequest;
-    if (errors.any) return rejected(errors.all());
-    const reason = allocateAddress(context, name, request);
-    return reason === null ? { value: request } : { reason };
+    const request = readShape<AddressRequest>(schemaAt(AddressRequestSchema, clusterLevel(context.state)), value);
+    if ('reason' in request) return request;
+    const reason = allocateAddress(context, name, request.value);
+    return reason === null ? request : { reason };
   });
   if (winner === undefined) releaseAddress(context, name);
   const needs = winner === undefined ? [roomFor('address')] : [];

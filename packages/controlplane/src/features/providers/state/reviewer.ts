@@ -1,5 +1,7 @@
 /** The interface of the functions that put one kind of submitted resource into use, and what they have in common. */
-import type { ErrorDetail } from '@flotilla/shared';
+import { type ErrorDetail, isSame } from '@flotilla/shared';
+import { checkShape, ErrorCollector } from '@flotilla/shared/schema';
+import type { TSchema } from 'typebox';
 import type { Context } from '../../../state/context.ts';
 import { TEXT_MAX_CHARS } from '../../../state/limits.ts';
 import type { Owner } from '../../configuration/state/index.ts';
@@ -45,7 +47,7 @@ export function selectClaim<T>(claims: readonly Claim[], attempt: (claim: Claim)
     const taken = `${ownerText(claim)}${where} already defines it differently; make them equal, or use another name`;
     const others = claims
       .slice(at + 1)
-      .map((other) => (other.fingerprint === claim.fingerprint || isSameJson(other.value, claim.value) ? null : taken));
+      .map((other) => (other.fingerprint === claim.fingerprint || isSame(other.value, claim.value) ? null : taken));
     return { winner: { value: result.value, owner: claimOwner(claim) }, reasons: [...reasons, null, ...others] };
   }
   return { winner: undefined, reasons };
@@ -59,6 +61,13 @@ export function ownerText({ provider, object }: Owner): string {
   return `${object} (${provider})`;
 }
 
+/** Validates the value of a claim against a schema. */
+export function readShape<T>(schema: TSchema, value: unknown): Attempt<T> {
+  const errors = new ErrorCollector();
+  const shaped = checkShape(schema, value ?? {}, errors) as T;
+  return errors.any ? rejected(errors.all()) : { value: shaped };
+}
+
 /** `prefix` is removed from the start of the paths. */
 export function rejected(errors: readonly ErrorDetail[], prefix = /^/): { readonly reason: string } {
   const texts = errors.slice(0, REPORTED_ERRORS_MAX_COUNT).map(({ path, message }) => {
@@ -66,8 +75,4 @@ export function rejected(errors: readonly ErrorDetail[], prefix = /^/): { readon
     return field === '' ? message : `${field}: ${message}`;
   });
   return { reason: texts.join('; ').slice(0, TEXT_MAX_CHARS) };
-}
-
-export function isSameJson(a: unknown, b: unknown): boolean {
-  return JSON.stringify(a) === JSON.stringify(b);
 }

@@ -2,12 +2,10 @@
  * Validates provided routes. A rejected route is replaced by one that refuses the same requests, because they would
  * otherwise reach a later route, which may lack its access restrictions.
  */
-import { type Config, isObject, LEVEL_OF, type ListenerConfig } from '@flotilla/shared';
+import { type Config, isObject, isSame, LEVEL_OF, type ListenerConfig } from '@flotilla/shared';
 import {
-  checkShape,
   closed,
   compact,
-  ErrorCollector,
   id,
   ListenerSchema,
   NEWEST_LEVEL,
@@ -22,7 +20,7 @@ import { clusterLevel } from '../../../state/feature-level.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
 import { ANY_CERTIFICATE, ANY_POOL, type ProvidedRouteRow, routeReferences } from '../../configuration/state/index.ts';
 import { needsOf, type References, relationError } from './relations.ts';
-import { type Attempt, claimOwner, isSameJson, rejected, type Reviewer, roomFor, selectClaim } from './reviewer.ts';
+import { type Attempt, claimOwner, readShape, rejected, type Reviewer, roomFor, selectClaim } from './reviewer.ts';
 import type { Claim } from './tables.ts';
 
 type Placed = Omit<ProvidedRouteRow, 'owner'>;
@@ -50,7 +48,7 @@ export const reviewRoute: Reviewer = ({ state, changes }, { name, claims }) => {
   const isOverLimit = (before === undefined || before.isOverLimit === true) && othersCount >= ROUTES_TOTAL_MAX_COUNT;
   const needs: string[] = [];
   const { after, reasons } = isOverLimit ? waitForRoom(state, claims, needs) : selectRoute(state, claims, needs);
-  if (isSameJson(before, after)) return { reasons, needs, changed: [] };
+  if (isSame(before, after)) return { reasons, needs, changed: [] };
   if (after === undefined) state.providedRoutes.delete(name);
   else state.providedRoutes.set(name, after);
   for (const row of [before, after]) if (row !== undefined) changes.items.listeners.add(row.listener);
@@ -61,7 +59,7 @@ export const reviewRoute: Reviewer = ({ state, changes }, { name, claims }) => {
 
 function selectRoute(state: ReadonlyState, claims: readonly Claim[], needs: string[]): Decision {
   const { winner, reasons } = selectClaim(claims, ({ value }) => {
-    const given = readGiven(value);
+    const given = readShape<Given>(GivenSchema, value);
     return 'reason' in given ? given : validate(state, given.value, needs);
   });
   const after = winner === undefined ? refusal(state, claims, needs) : { ...winner.value, owner: winner.owner };
@@ -74,12 +72,6 @@ function waitForRoom(state: ReadonlyState, claims: readonly Claim[], needs: stri
   const row = clusterLevel(state) >= LEVEL_OF.refusalRows ? refusal(state, claims, needs) : undefined;
   const reason = `the cluster already has ${ROUTES_TOTAL_MAX_COUNT} provided routes; remove some`;
   return { after: row && { ...row, isOverLimit: true }, reasons: claims.map(() => reason) };
-}
-
-function readGiven(value: unknown): Attempt<Given> {
-  const errors = new ErrorCollector();
-  const given = checkShape(GivenSchema, value ?? {}, errors) as Given;
-  return errors.any ? rejected(errors.all()) : { value: given };
 }
 
 function validate(state: ReadonlyState, { listener, order, route }: Given, needs: string[]): Attempt<Placed> {
@@ -110,7 +102,7 @@ function placementError(
 /** Builds the replacement for a rejected route, unless its listener is missing or its conditions are invalid too. */
 function refusal(state: ReadonlyState, claims: readonly Claim[], needs: string[]): ProvidedRouteRow | undefined {
   for (const claim of claims) {
-    const given = readGiven(claim.value);
+    const given = readShape<Given>(GivenSchema, claim.value);
     if ('reason' in given) continue;
     const { listener, order, route } = given.value;
     if (!isObject(route)) continue;

@@ -1,10 +1,10 @@
 /** Records what a source has added, changed and withdrawn. */
+import { isSame } from '@flotilla/shared';
 import { type Context, ok, refuse } from '../../../state/context.ts';
 import type { CommandResult } from '../../../state/result.ts';
 import type { ProviderUpdate, Source } from './commands.ts';
 import { isSameSource, resourceKey } from './reads.ts';
 import { ReviewQueue } from './review.ts';
-import { isSameJson } from './reviewer.ts';
 import type { Claim } from './tables.ts';
 
 /** The maximum number of resources of all providers, including rejected ones. */
@@ -27,7 +27,7 @@ export function applyProviderUpdate(context: Context, command: ProviderUpdate): 
     const plain: unknown = JSON.parse(JSON.stringify(value ?? null));
     const claim: Claim = { ...source, object, value: plain, fingerprint, ...(error === undefined ? {} : { error }) };
     const at = row.claims.findIndex((other) => isSameSource(other, source));
-    if (isSameJson(row.claims[at], claim)) continue;
+    if (isSame(row.claims[at], claim)) continue;
     state.submissions.set(key, { ...row, claims: at === -1 ? [...row.claims, claim] : row.claims.with(at, claim) });
     queue.add(key);
     changed = true;
