@@ -1,5 +1,5 @@
 /** Finds the addresses from which nodes connect to listeners, for example to check an ACME challenge or another site. */
-import dns from 'node:dns';
+import { lookup } from 'node:dns/promises';
 import { networkInterfaces } from 'node:os';
 import { canonicalIp, networkText, parseHostPort, parseNetwork } from '@flotilla/shared';
 import { siteNameServers, siteTargets, virtualIp } from '@flotilla/shared/schema';
@@ -38,17 +38,10 @@ export class NodeAddresses {
     await Promise.all([...names].map((name) => this.#resolve(name)));
   }
 
-  #resolve(name: string): Promise<void> {
-    return new Promise((resolve) =>
-      dns.lookup(name, { all: true }, (error, found) => {
-        if (error === null)
-          this.#resolved.set(
-            name,
-            found.map(({ address }) => address),
-          );
-        resolve();
-      }),
-    );
+  async #resolve(name: string): Promise<void> {
+    const found = await lookup(name, { all: true }).catch(() => null);
+    const addresses = found?.map(({ address }) => address);
+    if (addresses !== undefined) this.#resolved.set(name, addresses);
   }
 }
 

@@ -1,8 +1,7 @@
 /** Builds the API views and warnings of DNS discovery from the replicated state. */
-import { type BackendConfig, type DiscoveryStatus, problemId } from '@flotilla/shared';
+import { type DiscoveryStatus, problemId } from '@flotilla/shared';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import { type Finding, findingOf, RESTART_GRACE_MS } from '../../node/finding.ts';
-import type { ReadonlyState } from '../../state-machine/index.ts';
 import { readBackend, readDiscover } from '../configuration/state/index.ts';
 
 const NO_QUORUM_FAULT = 'its backends are not updated from DNS while this node has no quorum';
@@ -24,13 +23,9 @@ export function discoveryViews(host: ClusterHost): DiscoveryStatus[] {
     if (discover === null) return [];
     const { name, type } = discover;
     const found = state.discoveries.get(pool);
-    const backends = discoveredBackends(state, pool);
+    const backends = (found?.backends ?? []).flatMap((id) => readBackend(state, pool, id) ?? []);
     return [{ pool, name, type, backends, fault: faults.get(pool) ?? '', since: found?.sinceMs ?? null }];
   });
-}
-
-function discoveredBackends(state: ReadonlyState, pool: string): BackendConfig[] {
-  return (state.discoveries.get(pool)?.backends ?? []).flatMap((id) => readBackend(state, pool, id) ?? []);
 }
 
 export function discoveryFindings(host: ClusterHost): Finding[] {

@@ -116,40 +116,31 @@ export class Engine {
   /** Resolves once the engine has accepted the subscription. It first repeats recent events from `sinceMs` on. */
   async subscribe(sinceMs: number, signal: AbortSignal): Promise<AsyncIterable<EngineEvent>> {
     const query = new URLSearchParams({ since: (sinceMs / 1_000).toFixed(3), filters: JSON.stringify(EVENT_FILTERS) });
-    const deadline = new AbortController();
-    const timer = setTimeout(() => deadline.abort(), this.#timeoutMs);
-    try {
-      const response = await openRequest(`${this.#baseUrl}/events?${query.toString()}`, {
-        method: 'GET',
-        agent: this.#agent,
-        signal: AbortSignal.any([signal, deadline.signal]),
-      });
-      if (response.statusCode === 200) return readEvents(response);
-      response.destroy();
-      throw new Error(`the engine refused to send events, with status ${response.statusCode}`);
-    } catch (error) {
-      throw deadline.signal.aborted ? this.#timeoutError() : error;
-    } finally {
-      clearTimeout(timer);
-    }
+    const response = await this.#request(signal, (options) => openRequest(`${this.#baseUrl}/events?${query}`, options));
+    if (response.statusCode === 200) return readEvents(response);
+    response.destroy();
+    throw new Error(`the engine refused to send events, with status ${response.statusCode}`);
   }
 
   async #get<T>(url: string, signal: AbortSignal): Promise<T> {
-    const deadline = AbortSignal.timeout(this.#timeoutMs);
-    const { status, text } = await sendRequest(url, {
-      method: 'GET',
-      agent: this.#agent,
-      signal: AbortSignal.any([signal, deadline]),
-      responseMaxBytes: RESPONSE_MAX_BYTES,
-    }).catch((error: unknown) => {
-      throw deadline.aborted ? this.#timeoutError() : error;
-    });
+    const { status, text } = await this.#request(signal, (options) =>
+      sendRequest(url, { ...options, responseMaxBytes: RESPONSE_MAX_BYTES }),
+    );
     if (status !== 200) throw new Error(`the engine returned ${status}: ${text.trim().slice(0, QUOTE_MAX_CHARS)}`);
     return JSON.parse(text) as T;
   }
 
-  #timeoutError(): Error {
-    return new Error(`the engine did not respond within ${this.#timeoutMs} ms`);
+  /** The timeout ends when `send` resolves, so it does not cut off a stream of events. */
+  async #request<T>(signal: AbortSignal, send: (options: Parameters<typeof openRequest>[1]) => Promise<T>): Promise<T> {
+    const deadline = new AbortController();
+    const timer = setTimeout(() => deadline.abort(), this.#timeoutMs);
+    try {
+      return await send({ method: 'GET', agent: this.#agent, signal: AbortSignal.any([signal, deadline.signal]) });
+    } catch (error) {
+      throw deadline.signal.aborted ? new Error(`the engine did not respond within ${this.#timeoutMs} ms`) : error;
+    } finally {
+      clearTimeout(timer);
+    }
   }
 }
 

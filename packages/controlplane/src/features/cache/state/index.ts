@@ -8,6 +8,7 @@ import { clusterLevel } from '../../../state/feature-level.ts';
 import { recordAudit } from '../../../state/journal.ts';
 import type { CommandResult } from '../../../state/result.ts';
 import { Table } from '../../../state/table.ts';
+import { poolsIn } from '../../configuration/state/index.ts';
 import { addPurge, oldestFirst, PURGE_LIMITS } from './purges.ts';
 import { hasCacheFilter, isDown, listenerCaches } from './reads.ts';
 import type { CachePurgeCommand, CacheTables } from './tables.ts';
@@ -76,9 +77,7 @@ export const cacheState: StateFeature<CachePurgeCommand, CacheTables> = {
     if (shift !== null && (revision === context.index || endedAt !== null)) purgePages(context, [shift.from, shift.to]);
   },
   afterRollback: (context) => purgeAfterRollback(context, 'all'),
-  beforeGuardUndo(context, _revisions, { pools, backends }) {
-    purgePages(context, [...Object.keys(pools), ...Object.keys(backends).map((key) => key.slice(0, key.indexOf('/')))]);
-  },
+  beforeGuardUndo: (context, _revisions, plan) => purgePages(context, [...poolsIn(plan)]),
   afterPlan(context, plan, undo) {
     // A later pool with the same name may belong to another app.
     const deleted = Object.keys(plan.pools).filter((name) => plan.pools[name] === null);

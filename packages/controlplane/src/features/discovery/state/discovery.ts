@@ -130,7 +130,7 @@ function replaceBackends(context: Context, pool: PoolRow, { row, next, found }: 
     const present = state.backends.get(key);
     if (!writeDiscovered(context, key, id, found.get(id) as Found)) continue;
     isChanged = true;
-    if (present === undefined) added.push(key);
+    if (present === undefined) added.push(id);
     // Weight changes are published incrementally. A new backend or priority requires the pool to be recompiled.
     if (present?.config.priority !== state.backends.get(key)?.config.priority) markPool(context, pool.name);
   }
@@ -140,18 +140,14 @@ function replaceBackends(context: Context, pool: PoolRow, { row, next, found }: 
   state.discoveries.set(pool.name, { ...next, backends: ids, sinceMs: timeMs });
   // The default TLS server name depends on the source, even if the addresses are the same.
   if (row.source !== next.source) markPool(context, pool.name);
-  for (const key of added) reviewBackend(context, key);
+  for (const id of added) reviewBackend(context, backendKey(pool.name, id));
   if (removed.length + added.length > 0) {
-    const names = { added: added.map(idOf), removed };
+    const names = { added, removed };
     markPool(context, pool.name);
     changes.notify('discovered', { pool: pool.name, ...names });
     recordAudit(context, `pool ${pool.name}`, `${changedNames('backend', names)} by DNS`);
   }
   return ok(context, true);
-}
-
-function idOf(key: string): string {
-  return key.slice(key.indexOf('/') + 1);
 }
 
 /** Adds or updates a discovered backend. Returns true if anything changed. */
@@ -206,10 +202,7 @@ function isSame({ config, discovered }: BackendRow, next: BackendRow['config'], 
 }
 
 /** Returns the operator's overrides. The weight is null if it equals the one derived from DNS. */
-function overridesOf({ config, discovered }: BackendRow): {
-  weight: number | null;
-  state: BackendRow['config']['state'];
-} {
+function overridesOf({ config, discovered }: BackendRow): Pick<RetainedOverrideRow, 'weight' | 'state'> {
   return { weight: config.weight === discovered?.share ? null : config.weight, state: config.state };
 }
 
