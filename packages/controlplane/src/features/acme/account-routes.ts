@@ -4,17 +4,17 @@ import { closed } from '@flotilla/shared/schema';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import Type from 'typebox';
 import type { ApiContext } from '../../api/context.ts';
-import { callerOf, conditions, fresh, NoQuery } from '../../api/exchange.ts';
-import { addRoute } from '../../api/route.ts';
+import { callerOf, conditions, fresh } from '../../api/exchange.ts';
 import { noLeaderError } from '../../host/no-leader.ts';
 import { commandLevel, TEXT_MAX_CHARS } from '../../state-machine/index.ts';
-import { needLevel } from '../configuration/index.ts';
+import { needLevel, routeGroup } from '../configuration/index.ts';
 import { changeKeys, deactivate } from './account-changes.ts';
 import type { Issuer } from './issuer.ts';
 import type { AccountJob } from './job.ts';
 import { ACCOUNT_FORWARD_MAX_MS } from './limits.ts';
 
 export function accountRoutes(app: FastifyInstance, api: ApiContext, issuerOf: () => Promise<Issuer | null>): void {
+  const routes = routeGroup(app, api, 'configuration');
   async function onLeader<T>(request: FastifyRequest, change: (jobFor: (account: string) => AccountJob) => Promise<T>) {
     const host = api.host();
     await needLevel(host, commandLevel('acme.key-begin'), 'changes of ACME accounts');
@@ -31,37 +31,23 @@ export function accountRoutes(app: FastifyInstance, api: ApiContext, issuerOf: (
     return (await api.callMember(id, { ...call, method: 'POST', caller: callerOf(request) })) as T;
   }
 
-  addRoute(
-    app,
-    'POST /v1/acme/key-changes',
-    {
-      config: { role: 'admin' },
-      schema: { tags: ['configuration'], summary: 'Replace the keys of all ACME accounts', querystring: NoQuery },
-    },
-    async (request, reply) => {
+  routes.add('POST /v1/acme/key-changes', {
+    summary: 'Replace the keys of all ACME accounts',
+    async handle(request, reply) {
       const host = await fresh(api, request, reply);
       if (host.state.acmeAccounts.size === 0) return { changed: [], warnings: [] };
       return onLeader(request, (jobFor) => changeKeys(host.state, jobFor));
     },
-  );
+  });
 
-  addRoute(
-    app,
-    'POST /v1/acme/deactivations',
-    {
-      config: { role: 'admin' },
-      schema: {
-        tags: ['configuration'],
-        summary: 'Deactivate an ACME account permanently',
-        querystring: NoQuery,
-        body: closed({ account: Type.String({ maxLength: TEXT_MAX_CHARS, description: 'The URL of the account.' }) }),
-      },
-    },
-    async (request, reply) => {
+  routes.add('POST /v1/acme/deactivations', {
+    summary: 'Deactivate an ACME account permanently',
+    body: closed({ account: Type.String({ maxLength: TEXT_MAX_CHARS, description: 'The URL of the account.' }) }),
+    async handle(request, reply) {
       const host = await fresh(api, request, reply);
       const { account } = request.body as { readonly account: string };
       await onLeader(request, (jobFor) => deactivate(host.state, jobFor, account));
       return { account };
     },
-  );
+  });
 }

@@ -3,9 +3,9 @@ import { FlotillaError } from '@flotilla/shared';
 import { closed, id } from '@flotilla/shared/schema';
 import type { FastifyInstance } from 'fastify';
 import Type from 'typebox';
-import { conditions, fresh, list, NoQuery, ReadQuery } from '../../api/exchange.ts';
-import { addRoute } from '../../api/route.ts';
+import { conditions, fresh, list } from '../../api/exchange.ts';
 import type { NodeServices } from '../../node/feature.ts';
+import { routeGroup } from '../configuration/index.ts';
 import { servesChallenges } from './served.ts';
 import { blockedUntil, certificateId, nextAttemptMs } from './state/reads.ts';
 import { acmeViews, dateOf, withKeyCheck } from './views.ts';
@@ -16,33 +16,20 @@ const ServedQuery = closed({
 });
 
 export function acmeRoutes(app: FastifyInstance, { api, gate }: NodeServices): void {
-  addRoute(
-    app,
-    'GET /v1/acme/certificates',
-    {
-      config: { role: 'viewer' },
-      schema: { tags: ['observation'], summary: 'List the state of ACME certificates', querystring: ReadQuery },
-    },
-    async (request, reply) => {
-      const host = await fresh(api, request, reply);
+  const routes = routeGroup(app, api, 'configuration');
+  routes.read('GET /v1/acme/certificates', {
+    tags: ['observation'],
+    summary: 'List the state of ACME certificates',
+    handle(host, request) {
       const views = acmeViews(host.state).map((view) => withKeyCheck(host.state, api.sealing.keyring, view));
       return list(host, request, views);
     },
-  );
+  });
 
-  addRoute(
-    app,
-    'POST /v1/acme/certificates/:name/renew',
-    {
-      config: { role: 'admin' },
-      schema: {
-        tags: ['configuration'],
-        summary: 'Order an ACME certificate now, without waiting for its renewal time or backoff',
-        params: closed({ name: id('The name of the certificate.') }),
-        querystring: NoQuery,
-      },
-    },
-    async (request, reply) => {
+  routes.add('POST /v1/acme/certificates/:name/renew', {
+    summary: 'Order an ACME certificate now, without waiting for its renewal time or backoff',
+    params: closed({ name: id('The name of the certificate.') }),
+    async handle(request, reply) {
       const host = await fresh(api, request, reply);
       const { name } = request.params as { readonly name: string };
       const acme = host.state.certificates.get(name)?.acme;
@@ -55,19 +42,17 @@ export function acmeRoutes(app: FastifyInstance, { api, gate }: NodeServices): v
       const atMs = row && nextAttemptMs(host.state, { ...row, nextAttemptMs: blockedUntil(row, acme) }, acme);
       return { name, attemptAt: dateOf(host.state, atMs ?? 0) };
     },
-  );
+  });
 
-  addRoute(
-    app,
-    'GET /v1/acme/served',
-    {
-      config: { role: 'viewer' },
-      schema: { tags: ['cluster'], summary: 'Check that this node answers ACME challenges', querystring: ServedQuery },
-    },
-    (request) => {
+  routes.add('GET /v1/acme/served', {
+    role: 'viewer',
+    tags: ['cluster'],
+    summary: 'Check that this node answers ACME challenges',
+    querystring: ServedQuery,
+    handle(request) {
       const { index, keyId = '' } = request.query as { readonly index: number; readonly keyId?: string };
       const served = gate.member !== null && servesChallenges(gate.member, index);
       return { served, hasKey: api.sealing.keyring.has(keyId) };
     },
-  );
+  });
 }

@@ -7,11 +7,11 @@ import type { ApiContext } from '../../api/context.ts';
 import { fanOut } from '../../api/fan-out.ts';
 import { JOURNAL_PARAMETERS, timeOf } from '../../api/journal-query.ts';
 import { peerErrors } from '../../api/peer-errors.ts';
-import { addRoute } from '../../api/route.ts';
 import { auditTarget } from '../../secrets/session-names.ts';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import { readAudit } from '../../state/journal.ts';
 import { AUDIT_MAX_COUNT } from '../../state/limits.ts';
+import { routeGroup } from '../configuration/index.ts';
 import { entryOfAudit, entryOfProblem, selectEntries } from './entries.ts';
 import type { Journal, JournalPart } from './journal.ts';
 import type { Recorder } from './recorder.ts';
@@ -32,12 +32,11 @@ const QuerySchema = closed({
 });
 
 export function journalRoutes(app: FastifyInstance, context: JournalContext): void {
-  const summary = 'List the events, problems and changes of the past week, from all nodes. Needs no quorum';
-  addRoute(
-    app,
-    'GET /v1/journal',
-    { config: { role: 'viewer' }, schema: { tags: ['observation'], summary, querystring: QuerySchema } },
-    async (request) => {
+  routeGroup(app, context, 'observation').add('GET /v1/journal', {
+    role: 'viewer',
+    summary: 'List the events, problems and changes of the past week, from all nodes. Needs no quorum',
+    querystring: QuerySchema,
+    async handle(request) {
       const query = request.query as Type.Static<typeof QuerySchema>;
       const { limit = SHOWN_COUNT, here = false } = query;
       const sinceMs = Math.max(0, timeOf('since', query.since) ?? 0);
@@ -72,7 +71,7 @@ export function journalRoutes(app: FastifyInstance, context: JournalContext): vo
         nodes: peerErrors(context, others),
       };
     },
-  );
+  });
 }
 
 /** Most of what nodes do by themselves is routine, or is also an event. */

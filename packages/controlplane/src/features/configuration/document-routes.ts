@@ -1,10 +1,10 @@
-/** Routes for the whole configuration: get, replace, schema, history and rollback. */
+/** Routes for the whole configuration: get, replace, schema, applied files, history and rollback. */
 import { FlotillaError, LEVEL_OF, type RevisionSummary } from '@flotilla/shared';
 import { closed, ConfigSchema, DOCUMENT_MAX_BYTES, oneOf, schemaAt } from '@flotilla/shared/schema';
 import { editorSchema, omitDefaults } from '@flotilla/shared/yaml';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import Type from 'typebox';
-import { ConfigQuery, fresh, validatedLater, list, ReadQuery } from '../../api/exchange.ts';
+import { ConfigQuery, validatedLater, list, ReadQuery } from '../../api/exchange.ts';
 import { filterRows, JOURNAL_PARAMETERS, type JournalQuery } from '../../api/journal-query.ts';
 import { etag } from '../../api/revision.ts';
 import { addRoute } from '../../api/route.ts';
@@ -12,8 +12,9 @@ import { toYaml } from '../../api/yaml.ts';
 import { clusterLevel, type HistoryRow } from '../../state-machine/index.ts';
 import { type DocumentContext, replace, type Replacement, rollBack, type Rollback } from './document-writes.ts';
 import { withGuardParameters } from './guard-query.ts';
-import { inputRoutes } from './input-routes.ts';
 import { KEEP_PARAMETERS } from './keep.ts';
+import { storedInput, unpackInput } from './packed-input.ts';
+import { routeGroup } from './route-group.ts';
 import { readConfigAt } from './state/history.ts';
 import { InputFileSchema } from './state/inputs.ts';
 import { diffOfRevision } from './state/preview.ts';
@@ -48,6 +49,10 @@ const InputBody = closed({
   document: Type.Unknown({ description: 'The content of the file.' }),
   merged: Type.Optional(Type.Unknown({ description: 'The new configuration, if it is not `document`.' })),
 });
+const InputsQuery = closed({
+  ...ReadQuery.properties,
+  id: Type.Optional(Type.Integer({ minimum: 0, description: 'Also return the content of this input.' })),
+});
 const OwnedQuery = closed({
   ...ReadQuery.properties,
   since: Type.Optional(
@@ -55,97 +60,79 @@ const OwnedQuery = closed({
   ),
 });
 const HistoryQuery = closed(JOURNAL_PARAMETERS);
-const tags = ['configuration'];
 
 export function configRoutes(app: FastifyInstance, context: DocumentContext): void {
-  addRoute(
-    app,
-    'GET /v1/config',
-    {
-      config: { role: 'viewer' },
-      schema: { tags, summary: 'Get the configuration as JSON or YAML', querystring: GetQuery },
-    },
-    async (request, reply) => {
-      const host = await fresh(context, request, reply);
+  const routes = routeGroup(app, context, 'configuration');
+  routes.read('GET /v1/config', {
+    summary: 'Get the configuration as JSON or YAML',
+    querystring: GetQuery,
+    handle(host, request, reply) {
       void reply.header('etag', etag(host.revision)).header('vary', 'accept');
       const document = redactConfig(readConfig(host.state, clusterLevel(host.state)));
       const isShort = (request.query as { omitDefaults?: boolean }).omitDefaults === true;
       return sendDocument(request, reply, isShort ? (omitDefaults(ConfigSchema, document) as object) : document);
     },
-  );
-  addRoute(
-    app,
-    'GET /v1/config/owned',
-    {
-      config: { role: 'viewer' },
-      schema: { tags, summary: 'List the parts of apps, which a cluster file leaves out', querystring: OwnedQuery },
-    },
-    async (request, reply) => {
-      const { state } = await fresh(context, request, reply);
+  });
+  routes.read('GET /v1/config/owned', {
+    summary: 'List the parts of apps, which a cluster file leaves out',
+    querystring: OwnedQuery,
+    async handle({ state }, request) {
       const { since = Infinity } = request.query as { since?: number };
       return { apps: (await context.loadAppKeeper())?.ownedSince(state, since) ?? [] };
     },
-  );
+  });
   addRoute(
     app,
     'GET /v1/config/schema',
     {
       config: { role: 'viewer' },
-      schema: { tags, summary: "Get a JSON Schema for editors, with the fields of the cluster's feature level" },
+      schema: {
+        tags: ['configuration'],
+        summary: "Get a JSON Schema for editors, with the fields of the cluster's feature level",
+      },
     },
     (_request, reply) => reply.type('application/json').send(schemaText(clusterLevel(context.host().state))),
   );
-  addRoute(
-    app,
-    'PUT /v1/config',
-    {
-      config: { role: 'admin' },
-      schema: {
-        tags,
-        summary: 'Replace the configuration; with `If-None-Match: *`, only if there is none',
-        querystring: withGuardParameters(ReplaceQuery),
-        body: validatedLater(ConfigSchema),
-      },
-      bodyLimit: DOCUMENT_MAX_BYTES,
-    },
-    (request, reply) => replace({ context, request, reply }, { document: request.body }),
-  );
-  addRoute(
-    app,
-    'POST /v1/config/inputs',
-    {
-      config: { role: 'admin' },
-      schema: {
-        tags,
-        summary: 'Replace the configuration, and store the file as the base of its next merge',
-        querystring: withGuardParameters(ReplaceQuery),
-        body: InputBody,
-      },
-      bodyLimit: 2 * DOCUMENT_MAX_BYTES,
-    },
-    async (request, reply) => {
+  routes.add('PUT /v1/config', {
+    summary: 'Replace the configuration; with `If-None-Match: *`, only if there is none',
+    querystring: withGuardParameters(ReplaceQuery),
+    body: validatedLater(ConfigSchema),
+    bodyLimit: DOCUMENT_MAX_BYTES,
+    handle: (request, reply) => replace({ context, request, reply }, { document: request.body }),
+  });
+  routes.add('POST /v1/config/inputs', {
+    summary: 'Replace the configuration, and store the file as the base of its next merge',
+    querystring: withGuardParameters(ReplaceQuery),
+    body: InputBody,
+    bodyLimit: 2 * DOCUMENT_MAX_BYTES,
+    async handle(request, reply) {
       await needLevel(context.host(), LEVEL_OF.storedInputs, 'stored inputs');
       if ((request.body as Replacement).file?.branch !== undefined)
         await needLevel(context.host(), LEVEL_OF.inputBranches, 'the branches of inputs');
       return replace({ context, request, reply }, request.body as Replacement);
     },
-  );
-  inputRoutes(app, context);
-  historyRoutes(app, context);
-  addRoute(
-    app,
-    'POST /v1/config/rollback',
-    {
-      config: { role: 'admin' },
-      schema: {
-        tags,
-        summary: 'Restore an earlier revision',
-        querystring: withGuardParameters(ConfigQuery),
-        body: RollbackBody,
-      },
+  });
+  routes.read('GET /v1/config/inputs', {
+    summary: 'List the applied files, newest first',
+    querystring: InputsQuery,
+    handle({ state }, request) {
+      const { id: wanted } = request.query as { id?: number };
+      const rows = [...state.inputs.entries()].reverse();
+      return {
+        isSupported: clusterLevel(state) >= LEVEL_OF.storedInputs,
+        storesBranches: clusterLevel(state) >= LEVEL_OF.inputBranches,
+        inputs: rows.map(([, { id, file, result, isEqual, isUndone }]) => ({ id, file, result, isEqual, isUndone })),
+        ...(wanted !== undefined && { config: unpackInput(storedInput(state, wanted)) }),
+      };
     },
-    (request, reply) => rollBack({ context, request, reply }, request.body as Rollback),
-  );
+  });
+  historyRoutes(app, context);
+  routes.add('POST /v1/config/rollback', {
+    summary: 'Restore an earlier revision',
+    querystring: withGuardParameters(ConfigQuery),
+    body: RollbackBody,
+    handle: (request, reply) => rollBack({ context, request, reply }, request.body as Rollback),
+  });
 }
 
 const schemaTexts = new Map<number, string>();
@@ -156,28 +143,19 @@ function schemaText(level: number): string {
 }
 
 function historyRoutes(app: FastifyInstance, context: ConfigContext): void {
-  addRoute(
-    app,
-    'GET /v1/config/history',
-    {
-      config: { role: 'viewer' },
-      schema: { tags, summary: 'List revisions, newest first', querystring: HistoryQuery },
-    },
-    async (request, reply) => {
-      const host = await fresh(context, request, reply);
+  const routes = routeGroup(app, context, 'configuration');
+  routes.read('GET /v1/config/history', {
+    summary: 'List revisions, newest first',
+    querystring: HistoryQuery,
+    handle(host, request) {
       const rows = filterRows(readHistory(host.state), request.query as JournalQuery);
       return list(host, request, rows.map(historyItem));
     },
-  );
-  addRoute(
-    app,
-    'GET /v1/config/history/:revision',
-    {
-      config: { role: 'viewer' },
-      schema: { tags, summary: 'Get an earlier revision', params: RevisionParameters, querystring: ReadQuery },
-    },
-    async (request, reply) => {
-      const host = await fresh(context, request, reply);
+  });
+  routes.read('GET /v1/config/history/:revision', {
+    summary: 'Get an earlier revision',
+    params: RevisionParameters,
+    handle(host, request, reply) {
       const { revision } = request.params as { revision: number };
       const row = host.state.history.get(String(revision));
       const config = readConfigAt(host.state, revision, clusterLevel(host.state));
@@ -189,7 +167,7 @@ function historyRoutes(app: FastifyInstance, context: ConfigContext): void {
       const diff = diffOfRevision(host.state, revision) ?? null;
       return { ...(row === undefined ? { revision } : historyItem(row)), diff, config: redactConfig(config) };
     },
-  );
+  });
 }
 
 async function sendDocument(request: FastifyRequest, reply: FastifyReply, document: object): Promise<FastifyReply> {

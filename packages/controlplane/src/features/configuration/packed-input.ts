@@ -1,9 +1,10 @@
 /** Converts a submitted file to the form in which it is stored, and back. See `state/inputs.ts`. */
 import { brotliCompressSync, brotliDecompressSync, constants } from 'node:zlib';
-import type { Config } from '@flotilla/shared';
+import { type AppliedInput, type Config, FlotillaError } from '@flotilla/shared';
 import { certificateDigest } from '@flotilla/shared/runtime';
 import { NEWEST_LEVEL, validateConfig } from '@flotilla/shared/schema';
 import { isSealed, type Keyring } from '../../secrets/keyring.ts';
+import type { ReadonlyState } from '../../state-machine/index.ts';
 import { ALL_KEPT, KEPT_PLACEHOLDER } from './canonical.ts';
 import { redactConfig } from './state/reads.ts';
 import type { Input } from './state/tables.ts';
@@ -33,3 +34,9 @@ export function packInput(document: unknown, keyring: Keyring): Pick<Input, 'pac
 /** The result has no private keys or secrets, and only digests of certificates. */
 export const unpackInput = ({ packed }: Input): Config =>
   JSON.parse(brotliDecompressSync(Buffer.from(packed, 'base64')).toString()) as Config;
+
+export function storedInput(state: ReadonlyState, id: number): Input & AppliedInput {
+  const row = state.inputs.get(String(id));
+  if (row === undefined) throw new FlotillaError('NOT_FOUND', `input ${id} is not stored`);
+  return row;
+}

@@ -20,21 +20,19 @@ import {
   conditions,
   ConfigQuery,
   createsOnly,
-  fresh,
   idParameter,
   validatedLater,
   list as listed,
-  ReadQuery,
   type WriteParameters,
   WriteQuery,
 } from '../../api/exchange.ts';
 import { etag } from '../../api/revision.ts';
-import { addRoute } from '../../api/route.ts';
 import type { ClusterHost, Draft } from '../../host/cluster-host.ts';
 import { clusterLevel, type ReadonlyState } from '../../state-machine/index.ts';
 import { confirmState } from './backend-state.ts';
 import { canonicalResource } from './canonical.ts';
 import { type GuardParameters, hasGuardParameters, withGuardParameters } from './guard-query.ts';
+import { routeGroup } from './route-group.ts';
 import { servedItems, withoutProvided } from './served-items.ts';
 import type { ResourceRef } from './state/commands.ts';
 import { backendIds } from './state/found-backends.ts';
@@ -65,23 +63,18 @@ const ifVersion = Type.Optional(
 );
 
 export function resourceRoutes(app: FastifyInstance, context: ConfigContext): void {
+  const routes = routeGroup(app, context, 'configuration');
   for (const list of LIST_NAMES) {
     const kind = KIND_OF[list];
     const path = `/v1/${list}` as const;
-    addRoute(
-      app,
-      `GET ${path}`,
-      {
-        config: { role: 'viewer' },
-        schema: { tags: ['configuration'], summary: `List ${list}`, querystring: ReadQuery },
-      },
-      async (request, reply) => {
-        const host = await fresh(context, request, reply);
+    routes.read(`GET ${path}`, {
+      summary: `List ${list}`,
+      handle(host, request, reply) {
         void reply.header('etag', etag(host.revision));
         const items = servedItems(host.state, list, servedNames(host.state, list));
         return listed(host, request, items) as ApiResponse<`GET ${typeof path}`>;
       },
-    );
+    });
     itemRoutes(app, context, {
       kind,
       path: `${path}/:name`,
@@ -101,31 +94,10 @@ export function resourceRoutes(app: FastifyInstance, context: ConfigContext): vo
       return route && complete(schemaAt(RouteSchema, level), route);
     },
   });
-  backendList(app, context);
-  itemRoutes(app, context, {
-    kind: 'backend',
-    path: '/v1/pools/:pool/backends/:name',
-    parameters: BackendParameters,
-    schema: BackendSchema,
-    read: (state, { pool, name }, level) => readBackend(state, pool ?? '', name, level),
-  });
-}
-
-function backendList(app: FastifyInstance, context: ConfigContext): void {
-  addRoute(
-    app,
-    'GET /v1/pools/:name/backends',
-    {
-      config: { role: 'viewer' },
-      schema: {
-        tags: ['configuration'],
-        summary: 'List the backends of a pool, including discovered and provided ones',
-        params: NameParameters,
-        querystring: ReadQuery,
-      },
-    },
-    async (request, reply) => {
-      const host = await fresh(context, request, reply);
+  routes.read('GET /v1/pools/:name/backends', {
+    summary: 'List the backends of a pool, including discovered and provided ones',
+    params: NameParameters,
+    handle(host, request, reply) {
       const { name } = request.params as { name: string };
       const level = clusterLevel(host.state);
       const pool = host.state.pools.get(name);
@@ -134,7 +106,14 @@ function backendList(app: FastifyInstance, context: ConfigContext): void {
       const backends = backendIds(host.state, pool).flatMap((id) => readBackend(host.state, name, id, level) ?? []);
       return listed(host, request, backends);
     },
-  );
+  });
+  itemRoutes(app, context, {
+    kind: 'backend',
+    path: '/v1/pools/:pool/backends/:name',
+    parameters: BackendParameters,
+    schema: BackendSchema,
+    read: (state, { pool, name }, level) => readBackend(state, pool ?? '', name, level),
+  });
 }
 
 interface ResourceRoute {
@@ -151,20 +130,15 @@ interface ResourceRoute {
 }
 
 function itemRoutes(app: FastifyInstance, context: ConfigContext, route: ResourceRoute): void {
-  const { path, kind, parameters, read } = route;
-  const common = { tags: ['configuration'], params: parameters };
+  const routes = routeGroup(app, context, 'configuration');
+  const { path, kind, parameters: params, read } = route;
   const isConfidential = kind === 'certificate' || kind === 'secret';
   const { properties } = isConfidential ? WriteQuery : ConfigQuery;
-  const write = {
-    ...common,
-    querystring: withGuardParameters(closed({ ...properties, ifVersion })),
-  };
-  addRoute(
-    app,
-    `GET ${path}`,
-    { config: { role: 'viewer' }, schema: { ...common, summary: `Get a ${kind}`, querystring: ReadQuery } },
-    async (request, reply) => {
-      const host = await fresh(context, request, reply);
+  const write = { params, querystring: withGuardParameters(closed({ ...properties, ifVersion })) };
+  routes.read(`GET ${path}`, {
+    params,
+    summary: `Get a ${kind}`,
+    handle(host, request, reply) {
       const ref = refOf(kind, request);
       const found = read(host.state, ref, clusterLevel(host.state));
       if (found === undefined) throw notFound(ref);
@@ -174,42 +148,29 @@ function itemRoutes(app: FastifyInstance, context: ConfigContext, route: Resourc
         void reply.header('x-flotilla-resource-version', resourceVersion(host.state, ref));
       return found;
     },
-  );
-  addRoute(
-    app,
-    `PUT ${path}`,
-    {
-      config: { role: 'admin' },
-      schema: {
-        ...write,
-        querystring: withGuardParameters(closed({ ...properties, ifVersion, ...(kind === 'route' && { before }) })),
-        summary: `Create or replace a ${kind}; with \`If-None-Match: *\`, only create`,
-        body: validatedLater(route.schema),
-      },
-    },
-    (request, reply) =>
+  });
+  routes.add(`PUT ${path}`, {
+    ...write,
+    querystring: withGuardParameters(closed({ ...properties, ifVersion, ...(kind === 'route' && { before }) })),
+    summary: `Create or replace a ${kind}; with \`If-None-Match: *\`, only create`,
+    body: validatedLater(route.schema),
+    handle: (request, reply) =>
       changeWithBody(context, route, { request, reply }, (ref, value) => ({ type: 'resource.put', ...ref, value })),
-  );
-  addRoute(
-    app,
-    `PATCH ${path}`,
-    {
-      config: { role: kind === 'backend' ? 'operator' : 'admin' },
-      schema: {
-        ...write,
-        summary: `Change a ${kind} (JSON merge patch)`,
-        body: validatedLater(route.schema),
-      },
-    },
-    (request, reply) =>
+  });
+  routes.add(`PATCH ${path}`, {
+    role: kind === 'backend' ? 'operator' : 'admin',
+    ...write,
+    summary: `Change a ${kind} (JSON merge patch)`,
+    body: validatedLater(route.schema),
+    handle: (request, reply) =>
       changeWithBody(context, route, { request, reply }, (ref, body) => patchDraft(ref, request, body)),
-  );
-  addRoute(
-    app,
-    `DELETE ${path}`,
-    { config: { role: 'admin' }, schema: { ...write, summary: `Delete a ${kind}` } },
-    (request, reply) => change(context, route, { request, reply }, (ref) => ({ type: 'resource.delete', ...ref })),
-  );
+  });
+  routes.add(`DELETE ${path}`, {
+    ...write,
+    summary: `Delete a ${kind}`,
+    handle: (request, reply) =>
+      change(context, route, { request, reply }, (ref) => ({ type: 'resource.delete', ...ref })),
+  });
 }
 
 interface Exchange {

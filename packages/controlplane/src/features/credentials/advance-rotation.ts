@@ -17,12 +17,6 @@ import { LATEST, type RotationRow } from './state/tables.ts';
 
 type RotationView = ApiResponse<'POST /v1/rotation'>;
 
-export interface StepRequest {
-  readonly id: string;
-  /** The fingerprint of the caller's token. */
-  readonly tokenId: string;
-}
-
 const OLD_SNAPSHOTS =
   'Never start an earlier snapshot or image of a node: the members can no longer stop it from running a second cluster.';
 
@@ -32,21 +26,23 @@ const CALLER_HAS_OLD_TOKEN: Obstacle = {
   needsOperator: true,
 };
 
+/** `tokenId` is the fingerprint of the caller's token. */
 export async function advanceRotation(
   { node, own, survey }: RotationServices,
-  request: StepRequest,
+  id: string,
+  tokenId: string,
   by: RequestOrigin,
 ): Promise<RotationView> {
   const host = await currentHost(node);
   const read = (): RotationRow => {
     const row = host.state.rotations.get(LATEST);
-    if (row?.id === request.id && row.phase !== 'aborted') return row;
+    if (row?.id === id && row.phase !== 'aborted') return row;
     throw new FlotillaError('CONFLICT', 'this rotation was aborted, or replaced by another', {
       hint: 'See flotilla audit.',
     });
   };
   const rotation = read();
-  const { id, phase, items } = rotation;
+  const { phase, items } = rotation;
   if (!hasEnded(rotation)) {
     // The members fetch the new credentials from this node, so it gets them first. The survey reports any error.
     if (phase === 'distribute' && !isExternal(rotation)) await own.reload().catch(() => undefined);
@@ -63,7 +59,7 @@ export async function advanceRotation(
     // The repetition in the last phase catches writes that were encrypted before the switch and committed after it.
     if (phase !== 'distribute' && items.some(({ kind }) => kind === 'key' || kind === 'secret'))
       await reseal(host, node.api.sealing.keyring, surveyed.reports, by);
-    if (phase === 'switch' && items.some(({ old }) => old.includes(request.tokenId)))
+    if (phase === 'switch' && items.some(({ old }) => old.includes(tokenId)))
       return { ...viewOf(node, rotation), waiting: [CALLER_HAS_OLD_TOKEN] };
     await host.propose({
       type: 'rotation.advance',

@@ -2,19 +2,24 @@
  * DNS discovery: the leader resolves the DNS names of pools and commits the backends that it finds.
  * @dependsOn configuration, health, locks, providers
  */
+import { list } from '../../api/exchange.ts';
 import type { Feature } from '../../node/feature.ts';
 import type { MemberHooks } from '../../node/member-hooks.ts';
 import { whileConfigured } from '../../node/while-configured.ts';
+import { routeGroup } from '../configuration/index.ts';
 import { ProviderRunner } from '../providers/index.ts';
 import { DnsProvider } from './dns-provider.ts';
 import { DnsStore } from './dns-store.ts';
 import { FailureReports } from './failure-reports.ts';
 import { discoveryFamilies } from './metrics.ts';
-import { discoveryRoutes } from './routes.ts';
-import { discoveryFindings } from './views.ts';
+import { discoveryFindings, discoveryViews } from './views.ts';
 
 export const discovery: Feature = ({ api, gate, log, peerLinks, publisher }) => ({
-  routes: (app) => discoveryRoutes(app, api),
+  routes: (app) =>
+    routeGroup(app, api, 'observation').read('GET /v1/discoveries', {
+      summary: 'List the backends discovered by DNS. `fault` explains why they may be stale or incomplete',
+      handle: (host, request) => list(host, request, discoveryViews(host)),
+    }),
   metrics: (member) => discoveryFamilies(member?.host),
   clusterFindings: () => (gate.member === null ? [] : discoveryFindings(gate.member.host)),
   attach(member) {

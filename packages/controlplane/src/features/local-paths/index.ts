@@ -6,9 +6,9 @@ import { resolve } from 'node:path';
 import { errorText } from '@flotilla/shared';
 import { closed } from '@flotilla/shared/schema';
 import Type from 'typebox';
-import { callerOf, NoQuery, type WriteParameters } from '../../api/exchange.ts';
-import { addRoute } from '../../api/route.ts';
+import { callerOf, type WriteParameters } from '../../api/exchange.ts';
 import type { Feature } from '../../node/feature.ts';
+import { routeGroup } from '../configuration/index.ts';
 import { type Allowed, checkPaths } from './check-members.ts';
 import { PathInspector, type PathReport } from './inspect.ts';
 import { Lacks } from './lacks.ts';
@@ -19,11 +19,6 @@ const RootQuery = closed({
   root: Type.Optional(Type.String({ description: 'A root to check instead of the configured paths.' })),
 });
 
-const options = (summary: string) => ({
-  config: { role: 'viewer' as const },
-  schema: { tags: ['node'], summary, querystring: NoQuery },
-});
-
 export const localPaths: Feature = ({ api, settings }) => {
   const { nodeId: node, witness = false, fileRoots = [], socketDirs = [] } = settings;
   const allowed: Allowed = { node, witness, fileRoots: [...fileRoots], socketDirs: [...socketDirs] };
@@ -31,28 +26,26 @@ export const localPaths: Feature = ({ api, settings }) => {
   const inspect = () => inspector.inspect([...configuredPaths(api.host().state).values()]);
   return {
     routes(app) {
-      addRoute(app, 'GET /v1/local-paths', options('List the directories that this node allows'), () => allowed);
-      addRoute(
-        app,
-        'GET /v1/local-paths/check/own',
-        {
-          config: { role: 'viewer' },
-          schema: { tags: ['node'], summary: 'Check the roots and sockets on this node', querystring: RootQuery },
-        },
-        async (request) => {
+      const routes = routeGroup(app, api, 'node');
+      routes.add('GET /v1/local-paths', {
+        role: 'viewer',
+        summary: 'List the directories that this node allows',
+        handle: () => allowed,
+      });
+      routes.add('GET /v1/local-paths/check/own', {
+        role: 'viewer',
+        summary: 'Check the roots and sockets on this node',
+        querystring: RootQuery,
+        async handle(request) {
           const { root } = request.query as { root?: string };
-          return {
-            items: await (root === undefined
-              ? inspect()
-              : inspector.inspect([{ setting: 'fileRoots', path: resolve('/', root) }])),
-          };
+          if (root === undefined) return { items: await inspect() };
+          return { items: await inspector.inspect([{ setting: 'fileRoots', path: resolve('/', root) }]) };
         },
-      );
-      addRoute(
-        app,
-        'GET /v1/local-paths/check',
-        options('Check the roots and sockets on all live nodes'),
-        async (request) => {
+      });
+      routes.add('GET /v1/local-paths/check', {
+        role: 'viewer',
+        summary: 'Check the roots and sockets on all live nodes',
+        async handle(request) {
           const { state } = api.host();
           if (configuredPaths(state).size === 0) return { items: [] };
           const call = { method: 'GET', path: '/v1/local-paths/check/own', caller: callerOf(request) } as const;
@@ -68,7 +61,7 @@ export const localPaths: Feature = ({ api, settings }) => {
             );
           return { items: (await Promise.all([inspect(), ...others.map(reportsOf)])).flat() };
         },
-      );
+      });
     },
     attach(member) {
       let needed: readonly LocalPath[] | null = null;

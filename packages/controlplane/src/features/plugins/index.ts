@@ -3,9 +3,8 @@
  * @dependsOn configuration
  */
 import { listPlugins } from '@flotilla/shared/runtime';
-import { NoQuery } from '../../api/exchange.ts';
-import { addRoute } from '../../api/route.ts';
 import type { Feature } from '../../node/feature.ts';
+import { routeGroup } from '../configuration/index.ts';
 import { checkPlugins } from './check-members.ts';
 import { MissingPlugins } from './missing-plugins.ts';
 import { configuredPlugins } from './references.ts';
@@ -15,15 +14,11 @@ export const plugins: Feature = ({ api, settings, log }) => {
   const inventory = () => ({ node, directory, witness, items: listPlugins(directory) });
   return {
     routes(app) {
-      addRoute(
-        app,
-        'GET /v1/plugins',
-        {
-          config: { role: 'viewer' },
-          schema: { tags: ['node'], summary: 'List the plug-ins of this node', querystring: NoQuery },
-        },
-        inventory,
-      );
+      routeGroup(app, api, 'node').add('GET /v1/plugins', {
+        role: 'viewer',
+        summary: 'List the plug-ins of this node',
+        handle: inventory,
+      });
     },
     checkChange: (request, draft) => checkPlugins(api, inventory, request, draft),
     attach({ host }) {

@@ -4,10 +4,10 @@ import { closed } from '@flotilla/shared/schema';
 import type { FastifyInstance } from 'fastify';
 import Type from 'typebox';
 import type { ApiContext } from '../../api/context.ts';
-import { ForceQuery, fresh, idParameter, list, originOf, ReadQuery } from '../../api/exchange.ts';
+import { ForceQuery, fresh, idParameter, list, originOf } from '../../api/exchange.ts';
 import { checkedMembers } from '../../api/fan-out.ts';
-import { addRoute } from '../../api/route.ts';
 import type { ClusterHost } from '../../host/cluster-host.ts';
+import { routeGroup } from '../configuration/index.ts';
 import { BATCH_MAX_COUNT } from './limits.ts';
 import { keysForRemoval } from './stale-reports.ts';
 import type { Source } from './state/commands.ts';
@@ -20,35 +20,17 @@ const RemoveQuery = closed({
 });
 
 export function providerRoutes(app: FastifyInstance, context: ApiContext): void {
-  addRoute(
-    app,
-    'GET /v1/providers',
-    {
-      config: { role: 'viewer' },
-      schema: {
-        tags: ['observation'],
-        summary: 'List the providers, such as Kubernetes and Docker, with their errors and rejected resources',
-        querystring: ReadQuery,
-      },
-    },
-    async (request, reply) => {
-      const host = await fresh(context, request, reply);
-      return list(host, request, providerViews(host.state, await checkedMembers(context)));
-    },
-  );
-  addRoute(
-    app,
-    'DELETE /v1/providers/:name',
-    {
-      config: { role: 'admin' },
-      schema: {
-        tags: ['configuration'],
-        summary: 'Remove all resources of a provider that is gone for good; 409 if it is running',
-        params: closed({ name: idParameter }),
-        querystring: RemoveQuery,
-      },
-    },
-    async (request, reply) => {
+  const routes = routeGroup(app, context, 'observation');
+  routes.read('GET /v1/providers', {
+    summary: 'List the providers, such as Kubernetes and Docker, with their errors and rejected resources',
+    handle: async (host, request) => list(host, request, providerViews(host.state, await checkedMembers(context))),
+  });
+  routes.add('DELETE /v1/providers/:name', {
+    tags: ['configuration'],
+    summary: 'Remove all resources of a provider that is gone for good; 409 if it is running',
+    params: closed({ name: idParameter }),
+    querystring: RemoveQuery,
+    async handle(request, reply) {
       const { name } = request.params as { name: string };
       const { node, force } = request.query as { node?: string; force?: boolean };
       const source = sourceOf({ provider: name, node });
@@ -62,7 +44,7 @@ export function providerRoutes(app: FastifyInstance, context: ApiContext): void 
       const removed = await removeResources(host, source, originOf(request));
       return { name, found: true, removed };
     },
-  );
+  });
 }
 
 /** The report goes last, so that a request that fails halfway can be repeated. */

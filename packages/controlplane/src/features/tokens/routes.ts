@@ -6,11 +6,10 @@ import type { FastifyInstance, FastifyRequest } from 'fastify';
 import Type, { type Static } from 'typebox';
 import { STORED_TOKEN_PREFIX } from '../../api/auth.ts';
 import type { ApiContext } from '../../api/context.ts';
-import { fresh, idParameter, NoQuery, originOf, ReadQuery } from '../../api/exchange.ts';
+import { idParameter, originOf, ReadQuery } from '../../api/exchange.ts';
 import { fanOut } from '../../api/fan-out.ts';
 import { peerErrors } from '../../api/peer-errors.ts';
-import { addRoute } from '../../api/route.ts';
-import { needLevel } from '../configuration/index.ts';
+import { needLevel, routeGroup } from '../configuration/index.ts';
 import type { KnownTokens } from './known-tokens.ts';
 import { parseScope } from './scope.ts';
 import { ROLE_FIELD, scopeList } from './state/index.ts';
@@ -19,7 +18,6 @@ const TOKEN_BYTES = 32;
 const LIFETIME_MAX_MS = 3_650 * 86_400_000;
 const NO_CHECK = 'this node accepts requests without any token, so a token limits nobody; set FLOTILLA_API_TOKENS';
 
-const [config, tags] = [{ role: 'admin' } as const, ['credentials']];
 const ListQuery = closed({
   ...ReadQuery.properties,
   here: Type.Optional(Type.Boolean({ description: 'Only the uses on this node; for calls between nodes.' })),
@@ -43,20 +41,17 @@ export interface TokenContext extends ApiContext {
 }
 
 export function tokenRoutes(app: FastifyInstance, context: TokenContext): void {
-  addRoute(
-    app,
-    'GET /v1/tokens',
-    { config, schema: { tags, summary: 'List the API tokens in the log', querystring: ListQuery } },
-    async (request, reply) => {
-      await fresh(context, request, reply);
-      return listTokens(context, request);
-    },
-  );
-  addRoute(
-    app,
-    'POST /v1/tokens',
-    { config, schema: { tags, summary: 'Create an API token', querystring: NoQuery, body: CreateBody } },
-    async (request) => {
+  const routes = routeGroup(app, context, 'credentials');
+  routes.read('GET /v1/tokens', {
+    role: 'admin',
+    summary: 'List the API tokens in the log',
+    querystring: ListQuery,
+    handle: (_host, request) => listTokens(context, request),
+  });
+  routes.add('POST /v1/tokens', {
+    summary: 'Create an API token',
+    body: CreateBody,
+    async handle(request) {
       const { name, ttlMs, ...access } = request.body as Static<typeof CreateBody>;
       const fields = { name, ...accessOf(access), expiresAt: ttlMs === undefined ? null : Date.now() + ttlMs };
       const host = context.host();
@@ -68,20 +63,18 @@ export function tokenRoutes(app: FastifyInstance, context: TokenContext): void {
       const warnings = context.hasFileTokens() ? [] : [NO_CHECK];
       return { ...fields, ...created, token, unconfirmed: await unconfirmedNodes(context, request), warnings };
     },
-  );
-  const params = closed({ name: idParameter });
-  addRoute(
-    app,
-    'DELETE /v1/tokens/:name',
-    { config, schema: { tags, summary: 'Revoke an API token', params, querystring: NoQuery } },
-    async (request) => {
+  });
+  routes.add('DELETE /v1/tokens/:name', {
+    summary: 'Revoke an API token',
+    params: closed({ name: idParameter }),
+    async handle(request) {
       const { name } = request.params as { name: string };
       const host = context.host();
       await needLevel(host, LEVEL_OF.apiTokens, 'tokens in the log');
       const { changed } = await host.propose({ type: 'token.revoke', name, ...originOf(request) });
       return { name, revoked: changed, unconfirmed: await unconfirmedNodes(context, request) };
     },
-  );
+  });
 }
 
 function accessOf({ role, apps, hosts, backends }: Omit<Static<typeof CreateBody>, 'name'>) {
