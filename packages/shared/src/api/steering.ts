@@ -121,4 +121,6 @@ export type OwnAddress = Static<typeof OwnAddressSchema>;
 export type RangeUsage = Static<typeof RangeUsageSchema>;
 export type DnsNameStatus = Static<typeof DnsNameSchema>;
 export type SteeringNode = Static<typeof SteeringNodeSchema>;
+export type LocalBgpSession = Static<typeof LocalBgpSessionSchema>;
+export type FlowState = Static<typeof FlowStateSchema>;
 export type Lease = Static<typeof LeaseSchema>;

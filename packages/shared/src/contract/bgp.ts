@@ -1,32 +1,11 @@
 /** The state of BGP sessions, as the steering process reports it and the cluster stores it. */
+import type { LocalBgpSession, SteeringNode } from '../api/index.ts';
 
-/** The session with one router. */
-export interface BgpNeighborStatus {
-  /** The router's address or interface, with the port unless it is 179. */
-  readonly neighbor: string;
-  readonly asn: number;
-  /** `connecting`: no TCP connection yet. `opening`: connected and exchanging OPEN messages. */
-  readonly state: 'connecting' | 'opening' | 'established';
-  /** When the session last went up or down, in Unix milliseconds. */
-  readonly since: number;
-  /** Addresses announced to the router. */
-  readonly announced: readonly string[];
-  /** Address families that the session can announce now. */
-  readonly families: readonly ('ipv4' | 'ipv6')[];
-  /** The BFD session state, or null if BFD is not configured. */
-  readonly bfd: 'up' | 'down' | null;
-  /** Why the last session or attempt ended, or which routes the router cannot accept. Empty if there is no problem. */
-  readonly reason: string;
-}
+/**
+ * The session with one router. It is `connecting` until it has a TCP connection, and `opening` while it exchanges OPEN
+ * messages. `families` are those that it can announce now. `reason` is empty if there is no problem.
+ */
+export type BgpNeighborStatus = Omit<LocalBgpSession, 'node'>;
 
 /** The replicated part of a session's status. */
-export interface BgpSession {
-  /** The router's address or interface, with the port unless it is 179. */
-  readonly neighbor: string;
-  readonly asn: number;
-  readonly established: boolean;
-  /** When the session last went up or down, in Unix milliseconds on the node's clock. */
-  readonly since: number;
-  /** Why the session is down, or which routes the router cannot accept. Empty if there is no problem. */
-  readonly reason: string;
-}
+export type BgpSession = SteeringNode['bgp'][number];

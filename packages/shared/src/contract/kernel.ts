@@ -2,6 +2,7 @@
  * Describes the listeners that the kernel engine serves. The data comes from the replicated state, so every node
  * forwards the packets of a connection to the same backend.
  */
+import type { FlowState } from '../api/index.ts';
 
 export interface KernelBackend {
   readonly id: string;
@@ -63,26 +64,13 @@ export interface KernelCount {
 
 /**
  * A node's flow state for one service, sent to a node that did not see the connections start. Numbers are packed as
- * base64.
+ * base64. The tables are indexed by hash bucket. `followedMs` includes the time on the node that the sender synced
+ * from. Nodes up to version 0.4.0 neither send nor read `destinations`.
  */
-export interface FlowTable {
-  /** Lookup tables by hash bucket: the backend for new connections, and the backend before the most recent changes. */
-  readonly fresh: string;
-  readonly former: string;
-  /** The service's `isBySource` at the time of `former`. */
-  readonly wasBySource?: boolean;
-  /** Time since `fresh` last changed. */
-  readonly unchangedMs: number;
-  /** How long the service has been tracked, by this node or by the node that it synced from. */
-  readonly followedMs: number;
-  /** Connections whose backend matches neither `fresh` nor `former`. */
-  readonly flows: string;
-  /** A hash of the virtual address of each entry in `flows`. Nodes up to version 0.4.0 neither send nor read it. */
-  readonly destinations?: string;
-}
+export type FlowTable = Exclude<FlowState, string>;
 
 /**
  * Result of a flow table sync. `none`: the peer does not serve the listener, or its version cannot sync. `silent`: the
  * peer did not respond, and may do so later.
  */
-export type FlowSyncResult = FlowTable | 'none' | 'silent';
+export type FlowSyncResult = FlowState;
