@@ -121,40 +121,28 @@ export type Given<T> =
         ? { readonly [K in keyof T]: Given<T[K]> }
         : T;
 
+/** Makes every property required, except those whose type has the mark `Omitted`. */
+type Filled<T, Omitted> =
+  T extends Later<infer U>
+    ? Filled<U, Omitted>
+    : T extends readonly (infer U)[]
+      ? readonly Filled<U, Omitted>[]
+      : T extends object
+        ? string extends keyof T
+          ? Readonly<T>
+          : {
+              readonly [K in keyof T as Defined<T[K]> extends Omitted ? never : K]-?: Filled<Defined<T[K]>, Omitted>;
+            } & {
+              readonly [K in keyof T as Defined<T[K]> extends Omitted ? K : never]?: Filled<Defined<T[K]>, Omitted>;
+            }
+        : T;
+
+type Defined<T> = Exclude<T, undefined>;
+
 /** The normalized type, in which every optional property is filled in. */
-export type Complete<T> =
-  T extends Later<infer U>
-    ? Complete<U>
-    : T extends readonly (infer U)[]
-      ? readonly Complete<U>[]
-      : T extends object
-        ? string extends keyof T
-          ? Readonly<T>
-          : {
-              readonly [K in keyof T as IsSparse<T[K]> extends true ? never : K]-?: Complete<Exclude<T[K], undefined>>;
-            } & {
-              readonly [K in keyof T as IsSparse<T[K]> extends true ? K : never]?: Complete<Exclude<T[K], undefined>>;
-            }
-        : T;
-
+export type Complete<T> = Filled<T, Sparse<unknown>>;
 /** The type in the replicated state, which omits properties of later levels if they have the default value. */
-export type Stored<T> =
-  T extends Later<infer U>
-    ? Stored<U>
-    : T extends readonly (infer U)[]
-      ? readonly Stored<U>[]
-      : T extends object
-        ? string extends keyof T
-          ? Readonly<T>
-          : {
-              readonly [K in keyof T as IsLater<T[K]> extends true ? never : K]-?: Stored<Exclude<T[K], undefined>>;
-            } & {
-              readonly [K in keyof T as IsLater<T[K]> extends true ? K : never]?: Stored<Exclude<T[K], undefined>>;
-            }
-        : T;
-
-type IsLater<T> = [Exclude<T, undefined>] extends [Later<unknown>] ? true : false;
-type IsSparse<T> = [Exclude<T, undefined>] extends [Sparse<unknown>] ? true : false;
+export type Stored<T> = Filled<T, Later<unknown>>;
 
 export type GivenStatic<S extends TSchema> = Given<Static<S>>;
 export type CompleteStatic<S extends TSchema> = Complete<Static<S>>;
