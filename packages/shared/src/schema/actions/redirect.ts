@@ -1,7 +1,7 @@
 /** The `redirect` action. */
 import Type from 'typebox';
 import { closed, oneOf, orNull, sparse, withDefault } from '../language/build.ts';
-import { text } from '../language/fields.ts';
+import { portNumber, text } from '../language/fields.ts';
 import { defineAction } from './define.ts';
 
 const STATUSES = [301, 302, 303, 307, 308] as const;
@@ -26,14 +26,7 @@ export const redirect = defineAction({
             ),
             308,
           ),
-          port: sparse(
-            5,
-            Type.Integer({
-              minimum: 1,
-              maximum: 65_535,
-              description: 'The port in the new URL. Set it if the target does not use 80 or 443.',
-            }),
-          ),
+          port: sparse(5, portNumber('The port in the new URL. Set it if the target does not use 80 or 443.')),
           location: sparse(
             5,
             text('The complete URL or path to redirect to, instead of the other fields. It can contain variables.'),

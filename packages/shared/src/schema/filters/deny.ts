@@ -1,7 +1,7 @@
 /** Schema of the `deny` filter. */
 import Type from 'typebox';
 import { headerMap, orNull, withDefault } from '../language/build.ts';
-import { responseBody } from '../language/fields.ts';
+import { ratio, responseBody } from '../language/fields.ts';
 import { HEADER_EDITS_MAX_COUNT, HEADER_VALUE_MAX_CHARS } from '../limits.ts';
 import { checkHeaderTemplates } from '../routes/relations-conditions.ts';
 import { defineFilter, filterSchema } from './define.ts';
@@ -26,11 +26,7 @@ export const deny = defineFilter({
     ),
     body: orNull(responseBody("The body, which is sent as UTF-8. If null, the proxy's JSON error is sent.")),
     ratio: withDefault(
-      Type.Number({
-        minimum: 0,
-        maximum: 1,
-        description: 'The fraction of these requests to reject, chosen at random, from 0 (none) to 1 (all).',
-      }),
+      ratio('The fraction of these requests to reject, chosen at random, from 0 (none) to 1 (all).'),
       1,
     ),
   }),

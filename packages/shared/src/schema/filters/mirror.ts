@@ -1,7 +1,7 @@
 /** Schema of the `mirror` filter. */
 import Type from 'typebox';
 import { id, orNull, withDefault } from '../language/build.ts';
-import { durationMs, text } from '../language/fields.ts';
+import { durationMs, ratio, text } from '../language/fields.ts';
 import { checkTemplate } from '../routes/relations-conditions.ts';
 import { defineFilter, filterSchema } from './define.ts';
 
@@ -11,14 +11,7 @@ const PENDING_MAX_COUNT = 4_096;
 export const mirror = defineFilter({
   schema: filterSchema('mirror', 'Sends copies of requests to another pool, and discards its responses.', {
     pool: id('The pool that gets the copies.'),
-    ratio: withDefault(
-      Type.Number({
-        minimum: 0,
-        maximum: 1,
-        description: 'The fraction of requests to copy, from 0 (none) to 1 (all).',
-      }),
-      1,
-    ),
+    ratio: withDefault(ratio('The fraction of requests to copy, from 0 (none) to 1 (all).'), 1),
     host: orNull(text('Replaces the Host header of the copies.')),
     path: orNull(
       text('Replaces the path of the copies, and the query too if it contains a `?`. It can contain variables.'),

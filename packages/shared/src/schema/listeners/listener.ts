@@ -14,11 +14,10 @@ import {
   stringMap,
   withDefault,
 } from '../language/build.ts';
-import { durationMs } from '../language/fields.ts';
+import { bodyBytes, durationMs, portNumber, ratio } from '../language/fields.ts';
 import { filterList } from '../filters/index.ts';
 import {
   DEFAULT_CONNECTIONS_COUNT,
-  BODY_MAX_BYTES,
   CIDRS_MAX_COUNT,
   CLIENT_NETWORKS_MAX_COUNT,
   LEVEL_4_MAX_COUNT,
@@ -31,8 +30,6 @@ import { RouteSchema } from '../routes/route.ts';
 const ALPN_MAX_COUNT = 16;
 const NAME_MAX_CHARS = 63;
 
-const portNumber = (description: string) => Type.Integer({ minimum: 1, maximum: 65_535, description });
-const ratio = (description: string) => Type.Number({ minimum: 0, maximum: 1, description });
 const cidrs = (description: string, maxItems = CIDRS_MAX_COUNT) =>
   Type.Array(Type.String({ maxLength: 64 }), { maxItems, description });
 
@@ -237,20 +234,9 @@ export const ListenerSchema = closed(
           'The maximum size of the start line and all headers of a request or response. If it is not set, they may have 32 KiB, of which the URL may have 16 KiB.',
       }),
     ),
-    maxRequestBodyBytes: withDefault(
-      Type.Integer({
-        minimum: 0,
-        maximum: BODY_MAX_BYTES,
-        description: 'Requests with a larger body get 413. 0 means no limit.',
-      }),
-      0,
-    ),
+    maxRequestBodyBytes: withDefault(bodyBytes('Requests with a larger body get 413. 0 means no limit.'), 0),
     maxResponseBodyBytes: withDefault(
-      Type.Integer({
-        minimum: 0,
-        maximum: BODY_MAX_BYTES,
-        description: 'The maximum size of a response body. A larger response is treated as an error. 0 means no limit.',
-      }),
+      bodyBytes('The maximum size of a response body. A larger response is treated as an error. 0 means no limit.'),
       0,
     ),
     timeouts: withDefault(

@@ -3,10 +3,11 @@
  * control plane resolves them and stores them separately.
  */
 import Type from 'typebox';
-import { isHostName, isIpv4, isIpv6, parseAddress, PORT_MAX } from '../../net/index.ts';
+import { isHostName, isIpv4, isIpv6, parseAddress } from '../../net/index.ts';
 import { closed, type CompleteStatic, oneOf, orNull, sparse, withDefault } from '../language/build.ts';
 import type { ErrorCollector } from '../language/check.ts';
-import { DISCOVERED_MAX_COUNT, DNS_SERVERS_MAX_COUNT, DURATION_MAX_MS } from '../limits.ts';
+import { DISCOVERED_MAX_COUNT, DNS_SERVERS_MAX_COUNT } from '../limits.ts';
+import { durationMs, portNumber } from '../language/fields.ts';
 
 export const REMOVE_AFTER_DEFAULT_MS = 30_000;
 
@@ -16,8 +17,7 @@ const SERVER_MAX_CHARS = 64;
 
 export const DISCOVERED_DEFAULT_COUNT = 100;
 
-const refreshMs = (description: string) =>
-  Type.Integer({ minimum: REFRESH_MIN_MS, maximum: DURATION_MAX_MS, description });
+const refreshMs = (description: string) => durationMs(REFRESH_MIN_MS, description);
 
 export const DiscoverSchema = closed(
   {
@@ -33,12 +33,9 @@ export const DiscoverSchema = closed(
       'address',
     ),
     port: orNull(
-      Type.Integer({
-        minimum: 1,
-        maximum: PORT_MAX,
-        description:
-          'The port of the backends. It is required for type `address`. For type `srv`, it overrides the ports in the records.',
-      }),
+      portNumber(
+        'The port of the backends. It is required for type `address`. For type `srv`, it overrides the ports in the records.',
+      ),
     ),
     family: withDefault(
       oneOf(
@@ -65,12 +62,10 @@ export const DiscoverSchema = closed(
       60_000,
     ),
     removeAfterMs: withDefault(
-      Type.Integer({
-        minimum: 0,
-        maximum: DURATION_MAX_MS,
-        description:
-          'A backend is removed once its address has been missing for this long. With 0, after a refused connection or a failed check, and for the containers of a Docker network, one answer is enough. The default also waits until half of the listed addresses are up, and then removes a private address at once if the name has had steady answers. If a server returns only some of the addresses each time, removals are delayed by up to half an hour.',
-      }),
+      durationMs(
+        0,
+        'A backend is removed once its address has been missing for this long. With 0, after a refused connection or a failed check, and for the containers of a Docker network, one answer is enough. The default also waits until half of the listed addresses are up, and then removes a private address at once if the name has had steady answers. If a server returns only some of the addresses each time, removals are delayed by up to half an hour.',
+      ),
       REMOVE_AFTER_DEFAULT_MS,
     ),
     maxBackends: withDefault(

@@ -14,7 +14,7 @@ import {
   type StoredStatic,
   withDefault,
 } from '../language/build.ts';
-import { durationMs, text } from '../language/fields.ts';
+import { durationMs, portNumber, ratio, text } from '../language/fields.ts';
 import { DiscoverSchema } from './discover.ts';
 import { BACKENDS_MAX_COUNT, PRIORITY_MAX, TAGS_MAX_COUNT, TEXT_MAX_CHARS, WEIGHT_MAX } from '../limits.ts';
 import { AffinitySchema } from './affinity.ts';
@@ -58,14 +58,7 @@ export const BackendSchema = closed(
       ),
       {},
     ),
-    healthPort: sparse(
-      6,
-      Type.Integer({
-        minimum: 1,
-        maximum: 65_535,
-        description: "The port to check on this backend. It overrides the pool's `health.port`.",
-      }),
-    ),
+    healthPort: sparse(6, portNumber("The port to check on this backend. It overrides the pool's `health.port`.")),
   },
   'A server that receives traffic from a pool.',
 );
@@ -103,13 +96,7 @@ export const HealthSchema = closed(
       }),
       [200],
     ),
-    port: orNull(
-      Type.Integer({
-        minimum: 1,
-        maximum: 65_535,
-        description: "The port to check. If null, the backend's port is used.",
-      }),
-    ),
+    port: orNull(portNumber("The port to check. If null, the backend's port is used.")),
     tls: since(
       4,
       withDefault(
@@ -251,12 +238,9 @@ export const PoolSchema = closed(
             30_000,
           ),
           maxEjectedRatio: withDefault(
-            Type.Number({
-              minimum: 0,
-              maximum: 1,
-              description:
-                'The maximum fraction of the pool that can be ejected. At least one backend can be ejected, but never the last available one. 0 disables ejection.',
-            }),
+            ratio(
+              'The maximum fraction of the pool that can be ejected. At least one backend can be ejected, but never the last available one. 0 disables ejection.',
+            ),
             0.33,
           ),
         },
@@ -283,14 +267,7 @@ export const PoolSchema = closed(
             }),
             ['connect-failure', 'reset'],
           ),
-          budgetRatio: withDefault(
-            Type.Number({
-              minimum: 0,
-              maximum: 1,
-              description: "Limits retries to this fraction of the pool's recent requests.",
-            }),
-            0.2,
-          ),
+          budgetRatio: withDefault(ratio("Limits retries to this fraction of the pool's recent requests."), 0.2),
           budgetMinCount: withDefault(
             Type.Integer({
               minimum: 0,

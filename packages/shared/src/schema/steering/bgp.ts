@@ -4,6 +4,7 @@
  */
 import Type from 'typebox';
 import { closed, type CompleteStatic, id, orNull, since, widened, withDefault } from '../language/build.ts';
+import { portNumber } from '../language/fields.ts';
 
 export const BGP_NEIGHBORS_MAX_COUNT = 32;
 export const BGP_COMMUNITIES_MAX_COUNT = 32;
@@ -47,10 +48,7 @@ const routerAddress = Type.String({
 
 const sessionFields = {
   asn: asn('The autonomous system of the router. If it equals that of the node, the session is internal (iBGP).'),
-  port: withDefault(
-    Type.Integer({ minimum: 1, maximum: 65_535, description: 'The TCP port on which the router accepts sessions.' }),
-    179,
-  ),
+  port: withDefault(portNumber('The TCP port on which the router accepts sessions.'), 179),
   localAddress: orNull(
     Type.String({
       maxLength: 45,

@@ -5,6 +5,7 @@
 import Type from 'typebox';
 import { closed, type CompleteStatic, id, oneOf, orNull, since, sparse, withDefault } from '../language/build.ts';
 import { SiteRecordSchema, SitesSchema } from './sites.ts';
+import { portNumber } from '../language/fields.ts';
 
 export const DNS_ZONES_MAX_COUNT = 64;
 export const DNS_RECORDS_MAX_COUNT = 1_000;
@@ -103,13 +104,7 @@ export const DnsRecordSchema = closed(
         description: 'The service for which SRV records are published under this name, such as `_http._tcp`.',
       }),
     ),
-    port: orNull(
-      Type.Integer({
-        minimum: 1,
-        maximum: 65_535,
-        description: 'The port in SRV records. For a pool, it defaults to the port of each backend.',
-      }),
-    ),
+    port: orNull(portNumber('The port in SRV records. For a pool, it defaults to the port of each backend.')),
   },
   'A name and its data: one of `nodes`, `addresses`, `pool`, `values` and `sites`, plus any TXT and CAA records.',
 );
@@ -155,12 +150,9 @@ export const DnsZoneSchema = closed(
 export const DnsSchema = closed(
   {
     port: withDefault(
-      Type.Integer({
-        minimum: 1,
-        maximum: 65_535,
-        description:
-          'The UDP and TCP port of the DNS server. Each node listens on its `bindAddress` and adds its `portOffset`.',
-      }),
+      portNumber(
+        'The UDP and TCP port of the DNS server. Each node listens on its `bindAddress` and adds its `portOffset`.',
+      ),
       53,
     ),
     maxAnswersPerSecond: withDefault(

@@ -5,6 +5,7 @@
 import Type from 'typebox';
 import { LEVEL_OF } from '../../feature-levels.ts';
 import { closed, type CompleteStatic, id, oneOf, orNull, sparse, withDefault } from '../language/build.ts';
+import { durationMs, portNumber } from '../language/fields.ts';
 
 export const SITES_MAX_COUNT = 16;
 /** Every report lists all of them for every site. */
@@ -26,8 +27,6 @@ const ips = (maxItems: number, description: string) =>
     Type.Array(Type.String({ maxLength: IP_MAX_CHARS, description: 'An IP address.' }), { maxItems, description }),
     [],
   );
-
-const port = (description: string) => Type.Integer({ minimum: 1, maximum: 65_535, description });
 
 const SiteSchema = closed(
   {
@@ -94,7 +93,7 @@ export const SitesSchema = closed(
     secret: id(
       'The name of the secret with which the locations authenticate each other. A location connects with its first line, and accepts every line.',
     ),
-    port: withDefault(port('The TCP port on which the nodes serve the report of their location.'), 7_600),
+    port: withDefault(portNumber('The TCP port on which the nodes serve the report of their location.'), 7_600),
     intervalMs: withDefault(
       Type.Integer({
         minimum: 250,
@@ -172,17 +171,13 @@ export const SiteRecordSchema = closed(
     ),
     checkPort: withDefault(
       Type.Union([
-        port('The TCP port that clients use. If null, the addresses, certificate and route are not checked.'),
+        portNumber('The TCP port that clients use. If null, the addresses, certificate and route are not checked.'),
         Type.Null(),
       ]),
       443,
     ),
     failbackMs: withDefault(
-      Type.Integer({
-        minimum: 0,
-        maximum: 86_400_000,
-        description: 'For `failover`: how long a location must have been healthy before it takes the name back.',
-      }),
+      durationMs(0, 'For `failover`: how long a location must have been healthy before it takes the name back.'),
       60_000,
     ),
   },
