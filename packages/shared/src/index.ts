@@ -7,6 +7,7 @@ import './get-or-insert.ts';
 export type * from './api/index.ts';
 export * from './balancing/index.ts';
 export * from './blocks/index.ts';
+export * from './bounded-map.ts';
 export * from './busiest.ts';
 export * from './contract/index.ts';
 export * from './control-characters.ts';

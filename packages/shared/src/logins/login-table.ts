@@ -1,12 +1,10 @@
 /** The records and claims of logins that one node keeps in memory. */
+import { BoundedMap } from '../bounded-map.ts';
 import { LOGIN_CLAIM_MS, type LoginRecord, type LoginReply, type LoginRequest } from './messages.ts';
 
 const RECORDS_MAX_BYTES = 33_554_432;
 const RECORD_OVERHEAD_BYTES = 256;
 const CLAIMS_MAX_COUNT = 16_384;
-
-const bytesOf = (record: LoginRecord | null): number =>
-  record === null ? 0 : record.sealed.length + RECORD_OVERHEAD_BYTES;
 
 interface Claim {
   readonly id: string;
@@ -15,10 +13,9 @@ interface Claim {
 }
 
 export class LoginTable {
-  /** Both maps are in the order of their latest changes. */
-  readonly #records = new Map<string, LoginRecord>();
+  readonly #records = new BoundedMap<LoginRecord>(RECORDS_MAX_BYTES);
+  /** In the order of their latest changes. */
   readonly #claims = new Map<string, Claim>();
-  #bytes = 0;
 
   apply(request: LoginRequest, nowMs: number): LoginReply {
     const { key } = request;
@@ -30,7 +27,7 @@ export class LoginTable {
     }
     if (request.type === 'release' && claim?.id === request.id) this.#claims.delete(key);
     if (request.type === 'write' && request.record.version > (record?.version ?? -1)) {
-      this.#store(key, request.record);
+      this.#records.set(key, request.record, request.record.sealed.length + RECORD_OVERHEAD_BYTES);
       if (request.record.version > (claim?.version ?? Infinity)) this.#claims.delete(key);
     }
     return { record, status: 'ok' };
@@ -46,22 +43,5 @@ export class LoginTable {
     if (this.#claims.has(key) || this.#claims.size >= CLAIMS_MAX_COUNT) return 'busy';
     this.#claims.set(key, { id, version, untilMs: nowMs + LOGIN_CLAIM_MS });
     return 'ok';
-  }
-
-  #store(key: string, record: LoginRecord): void {
-    this.#delete(key);
-    this.#records.set(key, record);
-    this.#bytes += bytesOf(record);
-    if (this.#bytes <= RECORDS_MAX_BYTES) return;
-    // Evict in batches, because a new iterator has to skip the slots of all recently deleted entries.
-    for (const oldest of this.#records.keys()) {
-      this.#delete(oldest);
-      if (this.#bytes <= 0.9 * RECORDS_MAX_BYTES) return;
-    }
-  }
-
-  #delete(key: string): void {
-    this.#bytes -= bytesOf(this.#records.get(key) ?? null);
-    this.#records.delete(key);
   }
 }

@@ -1,7 +1,6 @@
 /** Provides the current keys of a `jwt` filter, from a secret or from a URL. */
-import type { FilterServices } from '@flotilla/shared';
+import { BoundedMap, type FilterServices } from '@flotilla/shared';
 import type { DataplaneContext } from '../../base/context.ts';
-import { BoundedMap } from './bounded-map.ts';
 import { type KeySet, parseJwks, parseSecretKeys } from './keys.ts';
 import { RemoteDocument, requestProvider } from './remote.ts';
 

@@ -1,8 +1,7 @@
 /** Verifies tokens, and caches the results for valid ones. */
 import { hash } from 'node:crypto';
-import type { FilterConfigOf, FilterServices, HeaderField } from '@flotilla/shared';
+import { BoundedMap, type FilterConfigOf, type FilterServices, type HeaderField } from '@flotilla/shared';
 import type * as Jose from 'jose';
-import { BoundedMap } from './bounded-map.ts';
 import { claimFields, claimsOfToken, hasRequiredClaims } from './claims.ts';
 import type { KeySource } from './key-source.ts';
 import { candidateKeys, type KeySet } from './keys.ts';

@@ -1,10 +1,9 @@
 /** Reads and writes the encrypted record that the cluster keeps of each login with a refresh token. */
 import { hash, randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { LOGIN_RECORD_MAX_CHARS } from '@flotilla/shared';
+import { BoundedMap, LOGIN_RECORD_MAX_CHARS } from '@flotilla/shared';
 import type { FilterConfigOf, FilterServices, LoginReply, LoginRequest } from '@flotilla/shared';
 import type { DataplaneContext } from '../../base/context.ts';
-import { BoundedMap } from '../jwt/bounded-map.ts';
 import type { Session } from './cookies.ts';
 import { Sealer } from './sealer.ts';
 
