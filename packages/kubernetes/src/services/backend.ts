@@ -28,11 +28,7 @@ export interface PoolRequest {
 
 export type ServicePool =
   | { readonly ok: true; readonly pool: Resource; readonly endpointSource: EndpointSource }
-  | {
-      readonly ok: false;
-      readonly reason: 'not-found' | 'no-such-port' | 'external-name' | 'no-node-port' | 'invalid-targets';
-      readonly message: string;
-    };
+  | { readonly ok: false; readonly message: string };
 
 export const targetsOf = ({ metadata }: Service, options: TranslatorOptions): string =>
   metadata.annotations?.[TARGETS_ANNOTATION] ?? options.targets;
@@ -42,22 +38,22 @@ export function servicePool(objects: Objects, options: TranslatorOptions, reques
   const { namespace, service: serviceName, protocol = 'TCP', variant, settings = {} } = request;
   const label = `Service ${namespace}/${serviceName}`;
   const service = objects.get<Service>('Service', namespace, serviceName);
-  if (service === undefined) return { ok: false, reason: 'not-found', message: `${label} does not exist.` };
+  if (service === undefined) return { ok: false, message: `${label} does not exist.` };
   if (service.spec?.type === 'ExternalName') return externalPool(objects, options, request, service);
   const port = portOf(service, request);
   if (port === undefined) {
-    return { ok: false, reason: 'no-such-port', message: `${label} has no ${protocol} port ${request.port}.` };
+    return { ok: false, message: `${label} has no ${protocol} port ${request.port}.` };
   }
   const wanted = targetsOf(service, options);
   // kube-proxy serves only the Service's own address. Whatever Flotilla proxies goes to the pods.
   const targets = wanted === 'kube-proxy' ? 'pods' : wanted;
   if (targets !== 'pods' && targets !== 'node-ports') {
     const message = `The annotation ${TARGETS_ANNOTATION} of ${label} must be pods, node-ports or kube-proxy.`;
-    return { ok: false, reason: 'invalid-targets', message };
+    return { ok: false, message };
   }
   if (targets === 'node-ports' && port.nodePort === undefined) {
     const message = `Port ${port.port} of ${label} has no node port. Give it one, or set the annotation ${TARGETS_ANNOTATION} to pods.`;
-    return { ok: false, reason: 'no-node-port', message };
+    return { ok: false, message };
   }
 
   const name = resourceName(namespace, serviceName, port.port, protocol, ...(variant === undefined ? [] : [variant]));
@@ -97,7 +93,7 @@ function externalPool(
 ): ServicePool {
   const { namespace, service: serviceName, variant = '', settings = {} } = request;
   const label = `Service ${namespace}/${serviceName}`;
-  const refuse = (text: string): ServicePool => ({ ok: false, reason: 'external-name', message: `${label} ${text}` });
+  const refuse = (text: string): ServicePool => ({ ok: false, message: `${label} ${text}` });
   if (!options.allowsExternalNames)
     return refuse('has the type ExternalName. To allow that, set kubernetesExternalNames on all Flotilla nodes.');
   const { externalName = '' } = service.spec as { readonly externalName?: string };
@@ -106,7 +102,7 @@ function externalPool(
   // Such a Service need not list its ports.
   const listed = portOf(service, request);
   const port = typeof listed?.targetPort === 'number' ? listed.targetPort : (listed?.port ?? request.port);
-  if (typeof port !== 'number') return { ok: false, reason: 'no-such-port', message: `${label} has no port ${port}.` };
+  if (typeof port !== 'number') return { ok: false, message: `${label} has no port ${port}.` };
 
   const name = resourceName(namespace, serviceName, listed?.port ?? port, 'external', variant);
   const object = request.object ?? label;

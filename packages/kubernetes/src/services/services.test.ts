@@ -168,13 +168,13 @@ describe('pools', () => {
   const local = { externalTrafficPolicy: 'Local', healthCheckNodePort: 31_000 };
 
   it.each([
-    ['not-found', service({}, { name: 'other' })],
-    ['external-name', service({ type: 'ExternalName' })],
-    ['no-such-port', service({ ports: [{ port: 80, protocol: 'UDP' }] })],
-    ['no-node-port', annotated(nodePorts)],
-    ['invalid-targets', annotated({ 'flotilla.dev/targets': 'nodes' })],
-  ])('refuses a backend with the reason %s', (reason, manifest) => {
-    expect(poolOf(manifest)).toMatchObject({ ok: false, reason });
+    ['does not exist', service({}, { name: 'other' })],
+    ['has the type ExternalName', service({ type: 'ExternalName' })],
+    ['has no TCP port 80', service({ ports: [{ port: 80, protocol: 'UDP' }] })],
+    ['has no node port', annotated(nodePorts)],
+    ['must be pods, node-ports or kube-proxy', annotated({ 'flotilla.dev/targets': 'nodes' })],
+  ])('refuses a backend with the message "%s"', (text, manifest) => {
+    expect(poolOf(manifest)).toMatchObject({ ok: false, message: expect.stringContaining(text) });
   });
 
   it('returns the same pool for the name and the number of a port', () => {
