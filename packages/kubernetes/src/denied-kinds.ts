@@ -4,22 +4,10 @@
  */
 import { resourceName } from '@flotilla/controlplane/provider';
 import { deniedMessage } from './gateway/backend-tls.ts';
-import type { Condition, Gateway, GatewayClass } from './gateway/types.ts';
+import type { Condition, Gateway, GatewayClass, Route, Rule } from './gateway/types.ts';
 import type { IngressClass } from './ingress/types.ts';
 import { COLLECTIONS } from './kinds.ts';
 import type { Kind, KubernetesObject, Objects, TranslatorOptions } from './translator.ts';
-
-interface Filtered {
-  readonly filters?: readonly { readonly extensionRef?: { readonly kind: string } }[];
-  readonly backendRefs?: readonly Filtered[];
-}
-
-interface Route extends KubernetesObject {
-  readonly spec: { readonly rules?: readonly Filtered[] };
-  readonly status?: {
-    readonly parents?: readonly { readonly controllerName: string; readonly conditions?: readonly Condition[] }[];
-  };
-}
 
 export class KindNeeded extends Error {
   constructor(kind: Kind) {
@@ -38,7 +26,7 @@ export function requireOwnKinds(objects: Objects, options: TranslatorOptions): v
 const isTrue = (type: string, { metadata }: KubernetesObject, conditions: readonly Condition[] = []): boolean =>
   conditions.some((it) => it.type === type && it.status === 'True' && it.observedGeneration === metadata.generation);
 
-const hasFilter = ({ filters = [], backendRefs = [] }: Filtered): boolean =>
+const hasFilter = ({ filters = [], backendRefs = [] }: Pick<Rule, 'filters' | 'backendRefs'>): boolean =>
   filters.some(({ extensionRef }) => extensionRef?.kind === 'RouteFilter') || backendRefs.some(hasFilter);
 
 function usesFilters(objects: Objects, options: TranslatorOptions): boolean {

@@ -2,9 +2,10 @@
  * Shows the translators the last valid key pair of a Secret and the last valid targets of a Service. All other fields
  * stay current, because they can decide about access. The values are only in memory, so a new leader has none.
  */
-import { checkKeyPair, type Secret } from './gateway/tls-secret.ts';
+import { checkKeyPair } from './gateway/tls-secret.ts';
 import { TARGETS_ANNOTATION } from './services/backend.ts';
 import type { Kind, KubernetesObject, Objects, ObjectUpdate } from './translator.ts';
+import type { Secret } from './secret.ts';
 
 interface Rule {
   readonly errorOf: (object: KubernetesObject) => string | null;

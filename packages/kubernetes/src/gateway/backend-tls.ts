@@ -1,9 +1,9 @@
 /** Finds the BackendTLSPolicy of a Service port, and turns it into the TLS settings of a pool. */
 import { type Resource, resourceName, type ResourceValues } from '@flotilla/controlplane/provider';
-import { certificatesOf } from '@flotilla/shared/runtime';
 import { isHostName, validateCertificate } from '@flotilla/shared/schema';
-import type { KubernetesObject, Objects } from '../translator.ts';
+import type { Objects } from '../translator.ts';
 import { type BackendTlsPolicy, keyOf, namespaceOf, type PolicyTarget, type Problem, type Reference } from './types.ts';
+import { caBundleOf, type Secret } from '../secret.ts';
 
 export interface CheckedPolicy {
   readonly object: BackendTlsPolicy;
@@ -17,10 +17,6 @@ export interface CheckedPolicy {
 interface Attached {
   readonly policy: CheckedPolicy;
   readonly target: PolicyTarget;
-}
-
-interface CaHolder extends KubernetesObject {
-  readonly data?: Readonly<Record<string, string>> | null;
 }
 
 export const deniedMessage = (plural: string): string =>
@@ -115,10 +111,7 @@ function unsupported({ spec: { validation, options = {} } }: BackendTlsPolicy): 
   return null;
 }
 
-/** Parsing is too slow to repeat for all policies after each change. */
-const bundleOf = new WeakMap<CaHolder, string>();
-
-/** Returns only the certificates in `ca.crt`, so that a misplaced private key is not stored in plain text. */
+/** Returns the CA bundle that a reference names. */
 export function authorityOf(
   { group = '', kind, name }: Reference,
   namespace: string,
@@ -130,16 +123,9 @@ export function authorityOf(
       message: `The CA certificate ${name} must be a ConfigMap or a Secret, not ${kind}.`,
     };
   const reason = 'InvalidCACertificateRef';
-  const holder = objects.get<CaHolder>(kind, namespace, name);
+  const holder = objects.get<Secret>(kind, namespace, name);
   if (holder === undefined && objects.isDenied?.(kind)) return { reason, message: deniedMessage('configmaps') };
-  const bundle =
-    holder &&
-    bundleOf.getOrInsertComputed(holder, ({ data }) => {
-      const text = Buffer.from(data?.['ca.crt'] ?? '', kind === 'Secret' ? 'base64' : 'utf8').toString();
-      return certificatesOf(text)
-        .map((certificate) => certificate.toString())
-        .join('');
-    });
-  if (bundle !== undefined && bundle !== '') return bundle;
+  const bundle = caBundleOf(holder, kind);
+  if (bundle !== '') return bundle;
   return { reason, message: `${kind} ${namespace}/${name} does not exist, or has no PEM certificate in ca.crt.` };
 }

@@ -1,4 +1,5 @@
 /** Host name patterns: an exact name, `*.example.com` for subdomains at any depth, or `*` for all names. */
+import { coversHost } from '@flotilla/shared';
 
 export const ANY_HOST = '*';
 const RANK_MAX = 999;
@@ -12,16 +13,12 @@ export function widerPatterns(host: string): string[] {
   return [...patterns, ANY_HOST];
 }
 
-function covers(pattern: string, host: string): boolean {
-  return pattern === host || (pattern.startsWith('*') && host.endsWith(pattern.slice(1)));
-}
-
 /** Returns the patterns for the names that both a listener and a route accept. */
 export function intersect(listenerHost: string, routeHosts: readonly string[]): string[] {
   if (routeHosts.length === 0) return [listenerHost];
   const common = routeHosts.flatMap((host) => {
-    if (covers(listenerHost, host)) return [host];
-    return covers(host, listenerHost) ? [listenerHost] : [];
+    if (coversHost(listenerHost, host)) return [host];
+    return coversHost(host, listenerHost) ? [listenerHost] : [];
   });
   return [...new Set(common)];
 }

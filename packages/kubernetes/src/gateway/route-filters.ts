@@ -5,15 +5,12 @@ import { namesUsedBy } from '@flotilla/shared/schema';
 import type { Reading } from '../own-specs.ts';
 import { isRemote } from '../remote-host.ts';
 import type { PoolRequest } from '../services/backend.ts';
-import type { KubernetesObject, Objects, ObjectUpdate, TranslatorOptions } from '../translator.ts';
+import type { Objects, ObjectUpdate, TranslatorOptions } from '../translator.ts';
 import { deniedMessage } from './backend-tls.ts';
 import { conditionsOf, holds, type StatusContext } from './conditions.ts';
 import { type CheckedSpec, readFilters, type RouteFilter, type SecretUse } from './route-filter-spec.ts';
 import { keyOf, namespaceOf, type Problem } from './types.ts';
-
-interface Secret extends KubernetesObject {
-  readonly data?: Readonly<Record<string, string | null>> | null;
-}
+import type { Secret } from '../secret.ts';
 
 interface Resolved {
   readonly problem: Problem | null;

@@ -2,12 +2,8 @@
 import { type Resource, resourceName } from '@flotilla/controlplane/provider';
 import { certificateFacts, checkCertificate } from '@flotilla/shared/runtime';
 import { validateCertificate } from '@flotilla/shared/schema';
-import type { KubernetesObject, Objects } from '../translator.ts';
-
-export interface Secret extends KubernetesObject {
-  readonly type?: string;
-  readonly data?: Readonly<Record<string, string>> | null;
-}
+import type { Objects } from '../translator.ts';
+import type { Secret } from '../secret.ts';
 
 export type TlsSecret =
   | {

@@ -4,7 +4,8 @@ import { isRemote } from '../remote-host.ts';
 import type { Objects } from '../translator.ts';
 import { type Annotations, Refusal } from './annotations.ts';
 import { urlTemplate } from './templates.ts';
-import type { Filter, Secret } from './types.ts';
+import type { Filter } from './types.ts';
+import type { Secret } from '../secret.ts';
 
 /** The default of nginx. */
 const SERVER_TIMEOUT_MS = 60_000;

@@ -1,12 +1,13 @@
 /** Translates the `auth-tls-*` annotations. As in ingress-nginx, they protect all Ingresses of a host. */
 import { isDeepStrictEqual } from 'node:util';
 import { resourceName } from '@flotilla/controlplane/provider';
-import { certificatesOf, regexError } from '@flotilla/shared/runtime';
+import { regexError } from '@flotilla/shared/runtime';
 import { PEM_MAX_CHARS, TEXT_MAX_CHARS } from '@flotilla/shared/schema';
 import { type Annotations, Refusal } from './annotations.ts';
 import type { Output } from './output.ts';
 import { urlTemplate } from './templates.ts';
-import type { Filter, Secret } from './types.ts';
+import type { Filter } from './types.ts';
+import { caBundleOf, type Secret } from '../secret.ts';
 
 export type CertificateFilter = Extract<Filter, { readonly type: 'client-certificate' }>;
 
@@ -15,9 +16,6 @@ export interface ClientAuth {
   readonly secretName: string;
   readonly filter: CertificateFilter;
 }
-
-/** Parsing is too slow to repeat for all Secrets after each change. */
-const bundles = new WeakMap<Secret, string>();
 
 export function clientAuthOf(annotations: Annotations, namespace: string): ClientAuth | null {
   const reference = annotations.text('auth-tls-secret') ?? '';
@@ -69,7 +67,7 @@ export function certificateFilter(all: readonly ClientAuth[], classCa: string | 
   const { namespace, secretName, filter } = first;
   const object = `Secret ${namespace}/${secretName}`;
   const secret = output.objects.get<Secret>('Secret', namespace, secretName);
-  const certPem = secret === undefined ? '' : bundles.getOrInsertComputed(secret, bundleOf);
+  const certPem = caBundleOf(secret, 'Secret');
   if (certPem === '') throw new Refusal(`${object} does not exist, or has no PEM certificate in ca.crt`);
   if (certPem.length > PEM_MAX_CHARS)
     throw new Refusal(`${object} has more than ${PEM_MAX_CHARS} characters in ca.crt`);
@@ -80,7 +78,3 @@ export function certificateFilter(all: readonly ClientAuth[], classCa: string | 
   output.add({ kind: 'certificate', name: filter.ca, object, value: { certPem } });
   return filter;
 }
-
-/** Keeps only certificates, so that a misplaced private key is not stored in plain text. */
-const bundleOf = ({ data }: Secret): string =>
-  certificatesOf(Buffer.from(data?.['ca.crt'] ?? '', 'base64').toString()).join('');

@@ -38,10 +38,5 @@ export interface IngressClass extends KubernetesObject {
   };
 }
 
-export interface Secret extends KubernetesObject {
-  /** The values are in Base64. */
-  readonly data?: Readonly<Record<string, string>> | null;
-}
-
 export type Filter = NonNullable<RouteInput['filters']>[number];
 export type Match = NonNullable<RouteInput['match']>;

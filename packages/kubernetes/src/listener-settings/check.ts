@@ -5,7 +5,6 @@ import { closestName, validateCertificate, validateConfig } from '@flotilla/shar
 import { authorityOf } from '../gateway/backend-tls.ts';
 import { conditionsOf, holds } from '../gateway/conditions.ts';
 import { namespaceOf } from '../gateway/types.ts';
-import type { Secret } from '../ingress/types.ts';
 import {
   changesOnlyResponses,
   describeErrors,
@@ -15,6 +14,7 @@ import {
   type Spec,
 } from '../own-specs.ts';
 import type { Objects, Translator } from '../translator.ts';
+import type { Secret } from '../secret.ts';
 
 /** The other fields of a listener belong to the translators, or would reach beyond the namespace. */
 const FIELDS = [

@@ -1,6 +1,6 @@
 /** Computes the backends of a pool from the EndpointSlices of a Service, or from the Nodes. */
 import { type Endpoint, MACHINE_TAG, machineTag } from '@flotilla/controlplane/provider';
-import { canonicalIp, formatHostPort } from '@flotilla/shared';
+import { canonicalIp, formatHostPort, PORT_MAX } from '@flotilla/shared';
 import type { EndpointSource, Objects, TranslatorOptions } from '../translator.ts';
 import type { EndpointSlice, Node, Service, SliceEndpoint } from './types.ts';
 
@@ -10,7 +10,6 @@ const SCALE_DOWN_TAINT = 'ToBeDeletedByClusterAutoscaler';
 const PROBE_PORT_ANNOTATION = 'flotilla.dev/probe-port';
 /** The port of the discard service is closed on nearly every machine, so the kernel responds and no program logs it. */
 const PROBE_PORT = 9;
-const PORT_MAX = 65_535;
 /** The weight of a node for each of its pods, and the largest weight that a backend can have. */
 const POD_WEIGHT = 10;
 const WEIGHT_MAX = 1_000;
