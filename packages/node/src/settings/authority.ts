@@ -1,12 +1,12 @@
 /** Parses the settings of a node that issues its own certificate and admits other machines. */
 import { createPrivateKey, type KeyObject } from 'node:crypto';
 import { certificatesOf } from '@flotilla/shared/runtime';
-import type { SettingsReader } from './tokens.ts';
+import type { Reader } from './reader.ts';
 import type { NodeSettings } from './types.ts';
 
 const INITIAL_TOKEN = /^sha256:([0-9a-f]{64}) until (\S+)$/;
 
-export function readAuthority(reader: SettingsReader, adminToken: string | null): NodeSettings['authority'] {
+export function readAuthority(reader: Reader, adminToken: string | null): NodeSettings['authority'] {
   if (reader.text('tlsCaKey') === null) return null;
   for (const key of ['tlsCert', 'tlsKey', 'apiTlsCert', 'apiTlsKey'] as const)
     if (reader.text(key) !== null)
@@ -39,7 +39,7 @@ function parseKey(pem: string): KeyObject | null {
   }
 }
 
-export function readInitialJoinToken(reader: SettingsReader): NodeSettings['initialJoinToken'] {
+export function readInitialJoinToken(reader: Reader): NodeSettings['initialJoinToken'] {
   const text = reader.text('initialJoinToken');
   if (text === null) return null;
   const [, hash, until = ''] = INITIAL_TOKEN.exec(text) ?? [];

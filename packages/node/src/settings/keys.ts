@@ -3,13 +3,13 @@
  * or commas, newest first.
  */
 import type { SettingKey } from './definitions.ts';
-import type { SettingsReader } from './tokens.ts';
+import type { Reader } from './reader.ts';
 
 const KEY_BYTES = 32;
 const HEX = /^[0-9a-fA-F]{64}$/;
 const BASE64 = /^[A-Za-z0-9+/_-]{43}=?$/;
 
-export function readKeys(reader: SettingsReader): string[] {
+export function readKeys(reader: Reader): string[] {
   const keys: string[] = [];
   const read = (key: SettingKey, text: string | null): void => {
     const items = (text ?? '').split(/[\n,]/).map((item) => item.trim());

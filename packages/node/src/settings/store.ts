@@ -1,19 +1,12 @@
 /** Parses the settings of the external store. */
 import type { HostPort } from '@flotilla/shared';
 import { isLoopback, parseEndpoint } from './addresses.ts';
-import type { SettingKey } from './definitions.ts';
 import type { StoreSettings } from './types.ts';
+import type { Reader } from './reader.ts';
 
 const ETCD_PORT = 2379;
 const TABLE = /^[A-Za-z0-9_.-]{3,255}$/;
 const EXAMPLES = 'etcd://db1:2379,db2:2379/flotilla or dynamodb://flotilla?region=eu-central-1';
-
-interface Reader {
-  text(key: SettingKey): string | null;
-  file(key: SettingKey): string | null;
-  secret(key: SettingKey, fileKey: SettingKey): string | null;
-  report(key: SettingKey, message: string): void;
-}
 
 export function readStore(reader: Reader, clusterName: string): StoreSettings | null {
   const text = reader.text('store');

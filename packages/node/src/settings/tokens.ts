@@ -6,18 +6,12 @@ import { createHash } from 'node:crypto';
 import type { ApiRole, ApiToken } from '@flotilla/controlplane';
 import type { Logger } from '@flotilla/shared/runtime';
 import type { SettingKey } from './definitions.ts';
+import type { Reader } from './reader.ts';
 
 const ITEM = /^(admin|operator|viewer)(?:@([a-z0-9][a-z0-9._-]{0,39}))?[:=](\S+)$/;
 const HASHED = /^sha256:([0-9a-fA-F]{64})$/;
 /** Stands in for a malformed `sha256:` entry and matches no token. Dropping the entry could disable authentication. */
 const UNMATCHED_HASH = '0'.repeat(64);
-
-/** Reads settings and collects their errors. */
-export interface SettingsReader {
-  text(key: SettingKey): string | null;
-  file(key: SettingKey): string | null;
-  report(key: SettingKey, message: string): void;
-}
 
 export interface ReadTokens {
   readonly hashed: readonly ApiToken[];
@@ -25,7 +19,7 @@ export interface ReadTokens {
   readonly firstAdmin: string | null;
 }
 
-export function readTokens(reader: SettingsReader): ReadTokens {
+export function readTokens(reader: Pick<Reader, 'text' | 'file' | 'report'>): ReadTokens {
   const listed = (reader.text('apiTokens') ?? '').split(',');
   const lines = (reader.file('apiTokensFile') ?? '').split('\n').map((line) => line.replace(/^\s*#.*/, ''));
   const tokens: ApiToken[] = [];
