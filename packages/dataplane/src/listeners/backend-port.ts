@@ -1,8 +1,6 @@
 /** Derives the port to connect to on a backend from the listener port that the client used. */
-import type { ListenerSpec } from '@flotilla/shared';
+import { type ListenerSpec, PORT_MAX } from '@flotilla/shared';
 import type { PortMapping } from '../base/connection.ts';
-
-const PORT_MAX = 65_535;
 
 export const FIXED_PORT: PortMapping = (own) => own;
 

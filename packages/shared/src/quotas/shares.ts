@@ -43,11 +43,6 @@ export class QuotaShares {
     return this.#fields[MEMBERS] || 1;
   }
 
-  /** This node's position among the members, sorted by name. */
-  get rank(): number {
-    return this.#fields[RANK] as number;
-  }
-
   get leaseEndMs(): number {
     return this.#fields[LEASE_END] as number;
   }

@@ -1,5 +1,5 @@
 /** Arithmetic on address ranges. Addresses are numbers here, so that the size of a range costs nothing. */
-import { addressBytes, canonicalIp, isIpv6 } from '../net/index.ts';
+import { addressBytes, ipFromBytes, isIpv6 } from '../net/index.ts';
 import type { AddressRange } from './steering/steering.ts';
 
 /** Consecutive addresses, including both ends. It is empty if `from` is greater than `to`. */
@@ -16,12 +16,7 @@ export function ipNumber(ip: string): bigint {
 
 /** Returns the canonical text of an address. */
 export function ipFromNumber(value: bigint, family: AddressSpan['family']): string {
-  if (family === 'ipv4') return [24n, 16n, 8n, 0n].map((shift) => (value >> shift) & 0xffn).join('.');
-  const text = value
-    .toString(16)
-    .padStart(32, '0')
-    .replaceAll(/(.{4})(?!$)/g, '$1:');
-  return canonicalIp(text) ?? text;
+  return ipFromBytes(Buffer.from(value.toString(16).padStart(family === 'ipv4' ? 8 : 32, '0'), 'hex'));
 }
 
 /** Returns the network of a valid address with a prefix length, such as 192.0.2.10/24. */
@@ -57,8 +52,7 @@ export function rangeOf(ranges: readonly AddressRange[], ip: string): AddressRan
   const family = isIpv6(ip) ? 'ipv6' : 'ipv4';
   const value = ipNumber(ip);
   return ranges.find((range) => {
-    const span = spans.get(range) ?? usableSpan(range);
-    spans.set(range, span);
+    const span = spans.getOrInsertComputed(range, usableSpan);
     return span.family === family && span.from <= value && value <= span.to;
   });
 }

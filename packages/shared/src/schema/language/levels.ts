@@ -110,18 +110,13 @@ function hasLater(node: SchemaNode): boolean {
   );
 }
 
-const defaults = new WeakMap<object, { readonly value: unknown }>();
+const defaults = new WeakMap<object, unknown>();
 
 /** Returns the property's normalized default, or undefined if the property is required. */
 function defaultOf(property: SchemaNode): unknown {
-  let cached = defaults.get(property);
-  if (cached === undefined) {
+  return defaults.getOrInsertComputed(property, () => {
     const { default: written } = property;
-    const value =
-      written === undefined || written === null
-        ? written
-        : checkShape(property as TSchema, written, new ErrorCollector());
-    defaults.set(property, (cached = { value }));
-  }
-  return cached.value;
+    if (written === undefined || written === null) return written;
+    return checkShape(property as TSchema, written, new ErrorCollector());
+  });
 }

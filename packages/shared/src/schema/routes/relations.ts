@@ -11,6 +11,8 @@ import { warnOfWildcards } from './path-wildcards.ts';
 import type { RouteConfig } from './route.ts';
 
 const CONDITION_NAMES = [...Object.keys(EXTENDED_CONDITIONS), 'not'];
+/** Matches C0 controls except the tab, and DEL. */
+const CONTROL_CHARACTER = /[^\t -~\u0080-\uffff]/;
 const HTTP_ONLY = ['filters', 'timeouts', 'buffering', 'maxRequestBodyBytes', 'maxResponseBodyBytes'] as const;
 /** Errors are stored, so those about the actions of the first release keep their conditions and their position. */
 const FIRST_ACTIONS = ACTION_DEFINITIONS.filter(({ level }) => level === 1);
@@ -109,17 +111,10 @@ function checkHeaderText(route: RouteConfig, path: string, context: RelationCont
   ] as const;
   for (const [at, fields] of sides) {
     for (const [field, value] of Object.entries(fields)) {
-      if (hasControl(value)) context.errors.add(`${at}[${JSON.stringify(field)}]`, 'must not have control characters');
+      if (CONTROL_CHARACTER.test(value))
+        context.errors.add(`${at}[${JSON.stringify(field)}]`, 'must not have control characters');
     }
   }
-}
-
-function hasControl(text: string): boolean {
-  for (let at = 0; at < text.length; at++) {
-    const unit = text.charCodeAt(at);
-    if ((unit < 0x20 && unit !== 0x09) || unit === 0x7f) return true;
-  }
-  return false;
 }
 
 function checkStreamRoute(
@@ -130,13 +125,12 @@ function checkStreamRoute(
 ): void {
   const { errors } = context;
   const { match } = route;
+  const refuse = (field: string): void =>
+    errors.add(`${path}.${field}`, `is for http and https; this listener is ${protocol}`);
   for (const name of ['host', 'path', 'pathPrefix', 'method'] as const) {
-    if (match[name] !== null)
-      errors.add(`${path}.match.${name}`, `is for http and https; this listener is ${protocol}`);
+    if (match[name] !== null) refuse(`match.${name}`);
   }
-  if (Object.keys(match.header).length > 0) {
-    errors.add(`${path}.match.header`, `is for http and https; this listener is ${protocol}`);
-  }
+  if (Object.keys(match.header).length > 0) refuse('match.header');
   const hasServerName =
     protocol === 'tls' || (protocol === 'tcp' && tls !== null && context.level >= LEVEL_OF.tcpTermination);
   if (match.sni !== null && !hasServerName) {
@@ -148,14 +142,10 @@ function checkStreamRoute(
   const edits = [headers.set, headers.response.set, headers.remove, headers.response.remove];
   const edited = edits.some((edit) => Object.keys(edit).length > 0);
   const actions = actionsOf(route).filter(({ servesStreams }) => servesStreams !== true);
-  for (const { type } of actions.filter((action) => FIRST_ACTIONS.includes(action)))
-    errors.add(`${path}.${type}`, `is for http and https; this listener is ${protocol}`);
-  if (rewrite.host !== null || rewrite.pathPrefix !== null || rewrite.path !== undefined) {
-    errors.add(`${path}.rewrite`, `is for http and https; this listener is ${protocol}`);
-  }
-  if (edited) errors.add(`${path}.headers`, `is for http and https; this listener is ${protocol}`);
+  for (const { type } of actions.filter((action) => FIRST_ACTIONS.includes(action))) refuse(type);
+  if (rewrite.host !== null || rewrite.pathPrefix !== null || rewrite.path !== undefined) refuse('rewrite');
+  if (edited) refuse('headers');
   const conditions = CONDITION_NAMES.filter((name) => name in match).map((name) => `match.${name}`);
   const later = actions.filter((action) => !FIRST_ACTIONS.includes(action)).map(({ type }) => type);
-  for (const name of [...conditions, ...later, ...HTTP_ONLY.filter((field) => field in route)])
-    errors.add(`${path}.${name}`, `is for http and https; this listener is ${protocol}`);
+  for (const name of [...conditions, ...later, ...HTTP_ONLY.filter((field) => field in route)]) refuse(name);
 }
