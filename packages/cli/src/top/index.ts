@@ -59,6 +59,7 @@ export function topCommand(): Command {
       const sources = { cluster: new TopSource(context), busiest: new BusiestSource(client, options.host) };
       return options.once || format !== 'table' || !isLive() ? print(sources, options, format) : live(sources, options);
     })
+    .forOneApp('top --host HOST')
     .examples('top', 'top --clients', 'top --paths --host shop.example.com', 'top --once --server 10.0.0.1:7400');
 }
 

@@ -27,6 +27,7 @@ export function eventsCommand(): Command {
     .option('--since <time>', 'start of the period, e.g. 2h, 7d, 22:00 or 2026-01-31T09:00Z', '24h')
     .option('--until <time>', 'end of the period (default: now)')
     .option('--limit <n>', 'maximum number of results (default: 200)', numberBetween(1, 1_000))
+    .forOneApp('history NAME')
     .run(runEvents)
     .examples('events --since 12h', 'events --since 22:00 --until 06:00', 'events --since 7d --output json')
     .notes('Times without a zone are in the zone of this machine. A date without a time is midnight in UTC.');

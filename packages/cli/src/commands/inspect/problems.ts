@@ -19,12 +19,13 @@ interface Options {
 export function problemsCommand(): Command {
   const command = apiCommand('problems', 'List what is wrong now, with an exit code for cron and Nagios')
     .option('-q, --quiet', 'print nothing if the exit code is 0')
+    .forOneApp('status NAME')
     .action(runProblems)
     .examples('problems', 'problems --quiet', 'problems --output json')
     .notes(`Exit codes: 0 no problems or only planned work, 1 warnings, 2 critical problems, 3 unknown. The state is unknown after
 any error, and if the list is incomplete and has no critical problem.`);
-  // Commander reports all usage errors through this method. Nagios would not understand their usual exit code.
-  command.error = (message) => {
+  // Nagios would not understand the usual exit code of a usage error.
+  command.reportUsageError = (message) => {
     showUnknown('table', message.replace(/^error: /, '').replaceAll('\n', ' '));
     throw new CliError(EXIT_CODES.unknown, `see ${FLOTILLA} problems --help`);
   };
