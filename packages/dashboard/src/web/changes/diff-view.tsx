@@ -63,7 +63,7 @@ function GrowingList<T>({ name, items, firstCount, render }: ListProps<T>) {
   const hiddenCount = items.length - shownCount;
   return (
     <>
-      <ul class={`diff-${name}`}>{items.slice(0, shownCount).map(render)}</ul>
+      <ul class={`plain-list diff-${name}`}>{items.slice(0, shownCount).map(render)}</ul>
       {hiddenCount > 0 && (
         <button type="button" class="plain" onClick={() => setShownCount(shownCount + LINES_STEP_COUNT)}>
           Show more {name} ({figure(hiddenCount)} left)

@@ -84,9 +84,9 @@ export function Revisions() {
   useRollbackLink(mayRollBack);
   const rows = polled.data?.items ?? [];
   const item = (row: RevisionSummary, at: number) => (
-    <li key={row.revision} data-key={row.revision}>
+    <li key={row.revision} class="row" data-key={row.revision}>
       <Time ms={row.at} />
-      <span class="revisions-text">
+      <span class="revisions-text grow">
         <bdi>{row.summary}</bdi>{' '}
         <small>
           <bdi>{row.author}</bdi>, revision {row.revision}
@@ -114,7 +114,7 @@ export function Revisions() {
       <h2 id="revisions-title">History</h2>
       <LoadState {...polled} />
       {polled.data !== undefined && rows.length === 0 && <p class="hint">There are no revisions yet.</p>}
-      {rows.length > 0 && <ol class="panel revisions">{rows.map(item)}</ol>}
+      {rows.length > 0 && <ol class="panel plain-list revisions">{rows.map(item)}</ol>}
       {rows.length >= limit && limit < REVISIONS_MAX_COUNT && (
         <button type="button" class="plain" onClick={() => setLimit(Math.min(limit * 3, REVISIONS_MAX_COUNT))}>
           Show older revisions

@@ -67,7 +67,7 @@ export function Banner({ tone, title, problems = [], details }: Summary) {
       )}
       <div>
         {problems.length > 0 && (
-          <ul tabIndex={isOpen ? 0 : -1} aria-label="Problems">
+          <ul class="plain-list" tabIndex={isOpen ? 0 : -1} aria-label="Problems">
             {problems.slice(0, showsAll ? undefined : SHOWN_COUNT).map((problem) => (
               <ProblemItem key={problem.id} problem={problem} isInTitle={problem === inTitle} />
             ))}

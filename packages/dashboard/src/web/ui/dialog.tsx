@@ -35,7 +35,7 @@ export function Dialog({ title, wide = false, onClose, children }: DialogProps) 
       onMouseDown={closeOnBackdrop}
     >
       <div>
-        <div class="dialog-header">
+        <div class="dialog-header row">
           <h2 id={titleId}>{title}</h2>
           <button type="button" class="plain" aria-label="Close" onClick={onClose}>
             ✕
@@ -84,7 +84,7 @@ export function ConfirmationDialog() {
     <Dialog key={title} title={title} onClose={() => finish(null)}>
       <form onSubmit={submit}>
         {body}
-        <div class="buttons">
+        <div class="bar buttons">
           <button type="button" onClick={() => finish(null)}>
             Cancel
           </button>

@@ -90,7 +90,7 @@ function SuccessMessage({ id, text, undo }: Success) {
     void undo?.();
   };
   return (
-    <div class="notification" ref={element}>
+    <div class="row notification" ref={element}>
       <Sign tone="good" />
       <div>{text}</div>
       {undo !== undefined && (
@@ -106,7 +106,7 @@ function SuccessMessage({ id, text, undo }: Success) {
 function ErrorMessage({ error }: { error: unknown }) {
   const details = error instanceof ApiError ? error.details : [];
   return (
-    <div class="notification failed" role="alert">
+    <div class="row notification failed" role="alert">
       <Sign tone="bad" />
       <div>
         {errorText(error)}
@@ -130,7 +130,7 @@ export const Notifications = () => (
       {successes.value.map((success) => (
         <SuccessMessage key={success.id} {...success} />
       ))}
-      {slowCount.value > 0 && <p class="notification hint">Waiting for the cluster to confirm the change …</p>}
+      {slowCount.value > 0 && <p class="row notification hint">Waiting for the cluster to confirm the change …</p>}
     </div>
     {failure.value !== null && <ErrorMessage error={failure.value.error} />}
   </section>

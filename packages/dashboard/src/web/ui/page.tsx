@@ -45,7 +45,7 @@ export const Empty = ({ title, children }: { title: string; children?: Component
 
 /** A message in the flow of the page. It is shown for as long as its cause lasts. */
 export const Notice = ({ tone, children }: { tone: 'warn' | 'bad'; children: ComponentChildren }) => (
-  <div class={`notice panel ${tone}-edge`} role={tone === 'bad' ? 'alert' : 'status'}>
+  <div class={`notice row panel ${tone}-edge`} role={tone === 'bad' ? 'alert' : 'status'}>
     <Sign tone={tone} />
     <div>{children}</div>
   </div>

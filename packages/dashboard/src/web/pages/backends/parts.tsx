@@ -59,7 +59,7 @@ interface MainTableProps<Row> {
 export function MainTable<Row>({ id, label, columns, rows, rowKey, filter }: MainTableProps<Row>) {
   return useMemo(
     () => (
-      <div id={id} class="backends-table">
+      <div id={id} class="backends-table bare-links">
         <Table {...{ label, columns, rows, rowKey, filter }} pageRowsCount={MAIN_ROWS_COUNT} />
       </div>
     ),
@@ -70,7 +70,7 @@ export function MainTable<Row>({ id, label, columns, rows, rowKey, filter }: Mai
 /** The second line of a cell. If it is cut off, its tooltip has the whole text. */
 export const Detail = ({ text }: { text: string }) =>
   text === '' ? null : (
-    <small class="backends-detail" title={text}>
+    <small class="backends-detail block" title={text}>
       <bdi>{text}</bdi>
     </small>
   );

@@ -82,7 +82,7 @@ export function PoolTable({ pools, traffic, filter }: TableProps) {
     [pools, discoveries],
   );
   return (
-    <div id="pools" class="backends-table">
+    <div id="pools" class="backends-table bare-links">
       <Table
         label="Pools"
         columns={columns}

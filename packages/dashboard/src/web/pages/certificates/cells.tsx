@@ -9,15 +9,15 @@ import { relativeTime, type State } from './rows.ts';
 export const utcTime = (iso: string): string => `${iso.slice(0, 10)} ${iso.slice(11, 19)} UTC`;
 
 export const Day = ({ iso }: { iso: string }) => (
-  <time class="num certificates-day" dateTime={iso} title={utcTime(iso)}>
+  <time class="num nowrap" dateTime={iso} title={utcTime(iso)}>
     {iso.slice(0, 10)}
   </time>
 );
 
 export const Expiry = ({ iso }: { iso: string }) => (
   <>
-    <span class="certificates-day">{relativeTime(Date.parse(iso), Date.now())}</span>
-    <small class="certificates-second">
+    <span class="nowrap">{relativeTime(Date.parse(iso), Date.now())}</span>
+    <small class="block">
       <Day iso={iso} />
     </small>
   </>
@@ -63,7 +63,7 @@ function userLink({ kind, name }: CertificateStatus['usedBy'][number]): string {
 export function Users({ users, most }: { users: CertificateStatus['usedBy']; most: number }) {
   if (users.length === 0) return <span class="quiet">Not used</span>;
   return (
-    <ul class="certificates-users">
+    <ul class="plain-list">
       {users.slice(0, most).map((user) => (
         <li key={`${user.kind}/${user.name}`}>
           <small>{user.kind}</small> <a href={userLink(user)}>{user.name}</a>

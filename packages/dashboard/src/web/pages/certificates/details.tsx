@@ -84,7 +84,7 @@ function Chain({ certificate: { name, kind } }: { certificate: CertificateStatus
     <>
       <h3>{kind === 'authority' ? 'Certificates in the bundle' : 'Chain'}</h3>
       <LoadState {...polled} />
-      <ol class="certificates-chain">{polled.data?.items.map(entryItem)}</ol>
+      <ol class="plain-list certificates-chain">{polled.data?.items.map(entryItem)}</ol>
     </>
   );
 }
@@ -94,7 +94,7 @@ function Expires({ chain: { validTo, expiresFirst } }: { chain: NonNullable<Cert
     <>
       {utcTime(validTo)}, {relativeTime(Date.parse(validTo), Date.now())}
       {expiresFirst !== undefined && (
-        <small class="certificates-second">
+        <small class="block">
           <bdi>{expiresFirst}</bdi> expires first.
         </small>
       )}
@@ -150,7 +150,7 @@ export function Details({ row: { certificate, state }, onClose }: { row: Row; on
       {kind === 'certificate' && (
         <>
           <h3>{count(all.length, 'name')}</h3>
-          <ul class="certificates-all-names">
+          <ul class="plain-list certificates-all-names">
             {all.map((each) => (
               <li key={each}>
                 <HostName name={each} />

@@ -29,7 +29,7 @@ function Title({ certificate: { name, kind, owner, chain } }: { certificate: Cer
       </button>{' '}
       {kind === 'authority' && <span class="tag">CA</span>} {owner !== undefined && <Owner owner={owner} />}
       {kind === 'certificate' && chain !== null && chain.issuer !== '' && (
-        <small class="certificates-issuer" title={chain.issuer}>
+        <small class="clamped certificates-issuer" title={chain.issuer}>
           from <bdi>{chain.issuer}</bdi>
         </small>
       )}
@@ -47,7 +47,7 @@ function Names({ names }: { names: readonly string[] }) {
           {at === shown.length - 1 && names.length > shown.length && (
             <>
               {' '}
-              <small class="certificates-day">and {figure(names.length - shown.length)} more</small>
+              <small class="nowrap">and {figure(names.length - shown.length)} more</small>
             </>
           )}
         </div>
@@ -61,7 +61,7 @@ function StateCell({ row: { state, certificate } }: { row: Row }) {
   return (
     <>
       <StateBadge state={state} />
-      <small class="certificates-second">
+      <small class="block">
         {chain !== null && state.label === 'Not yet valid' && (
           <div>
             valid from <Day iso={chain.validFrom} />
@@ -74,7 +74,7 @@ function StateCell({ row: { state, certificate } }: { row: Row }) {
         )}
         {chain?.missingIssuer !== undefined && <div>intermediate missing</div>}
         {acme?.status === 'failing' && (
-          <bdi class="certificates-error" title={acme.fault}>
+          <bdi class="clamped certificates-error" title={acme.fault}>
             {acme.fault}
           </bdi>
         )}
@@ -86,7 +86,7 @@ function StateCell({ row: { state, certificate } }: { row: Row }) {
 const RenewalCell = ({ certificate }: { certificate: CertificateStatus }) => (
   <>
     {renewalKind(certificate)}
-    <small class="certificates-second">
+    <small class="block">
       <NextStep certificate={certificate} />
     </small>
   </>

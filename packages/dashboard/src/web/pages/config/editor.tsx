@@ -93,7 +93,7 @@ function Workspace(props: Props) {
   return (
     <>
       <PageHeader title="Configuration">
-        <label class="config-switch">
+        <label class="check">
           <input type="checkbox" checked={draft.showsDefaults.value} disabled={isLocked} onClick={toggleDefaults} />
           Show defaults
         </label>
@@ -101,7 +101,7 @@ function Workspace(props: Props) {
           Search
         </button>
         {mayApply && (
-          <div class="bar config-actions">
+          <div class="bar at-end">
             <button type="button" disabled={!isEdited || isLocked} onClick={() => void discardDraft(draft)}>
               Discard …
             </button>

@@ -19,11 +19,11 @@ function OptionalTime({ label, name, unit, preset, max, isPresetOn }: TimeProps)
   const [value, setValue] = useState(String(preset));
   return (
     <div class="bar">
-      <label class="config-switch">
+      <label class="check">
         <input type="checkbox" checked={isOn} onChange={() => setOn(!isOn)} />
         {label}
       </label>
-      <label class="config-switch">
+      <label class="check">
         <input
           type="number"
           name={name}

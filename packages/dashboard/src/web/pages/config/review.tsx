@@ -16,7 +16,7 @@ const CHOICES = [
 
 function Limited<T>({ items, render }: { items: readonly T[]; render: (item: T) => ComponentChildren }) {
   return (
-    <ul class="config-list">
+    <ul class="plain-list config-list">
       {items.slice(0, ITEMS_MAX_COUNT).map(render)}
       {items.length > ITEMS_MAX_COUNT && <li class="hint">… and {figure(items.length - ITEMS_MAX_COUNT)} more</li>}
     </ul>

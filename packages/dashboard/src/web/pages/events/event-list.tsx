@@ -11,10 +11,10 @@ function EventItem({ event, canUndo }: { event: EventRow; canUndo: boolean }) {
   const { text, details, author } = event;
   const back = event.previousRevision ?? 0;
   return (
-    <li data-kind={event.kind}>
+    <li class="row" data-kind={event.kind}>
       <Time ms={event.timeMs} />
       <Sign tone={event.tone} />
-      <span class="events-text">
+      <span class="grow">
         <bdi>{withBackendNames(text)}</bdi>{' '}
         <small>
           <bdi>{withBackendNames(details)}</bdi>
@@ -44,5 +44,9 @@ export function RowList({ rows }: { rows: readonly EventRow[] }) {
     () => rows.map((row) => <EventItem key={row.key} event={row} canUndo={row.revision === undoable} />),
     [rows, undoable],
   );
-  return <ol class="events panel">{items.length === 0 ? <li class="quiet">Nothing has happened yet.</li> : items}</ol>;
+  return (
+    <ol class="events plain-list panel">
+      {items.length === 0 ? <li class="quiet">Nothing has happened yet.</li> : items}
+    </ol>
+  );
 }

@@ -33,7 +33,7 @@ export function BlockedClients() {
       />
       <p class="hint">
         {totalCount > items.length && `These are the newest of ${figure(totalCount)} blocks. `}
-        To lift a block, run <code class="limits-example">flotilla unblock ADDRESS</code>.
+        To lift a block, run <code class="nowrap">flotilla unblock ADDRESS</code>.
       </p>
     </div>
   );

@@ -28,7 +28,7 @@ function KeyName({ key, limit }: KeyRow) {
       <code>
         <bdi>{key.value}</bdi>…
       </code>{' '}
-      <code class="tag limits-hash" title="The beginning of the value's SHA-256 hash">
+      <code class="tag nowrap" title="The beginning of the value's SHA-256 hash">
         {key.sha256}
       </code>
     </>

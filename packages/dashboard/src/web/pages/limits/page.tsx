@@ -24,8 +24,8 @@ export function LimitsPage() {
       {data?.total === 0 && (
         <Empty title="No rate limits are configured">
           To limit each client, add a filter to a route or listener, such as{' '}
-          <code class="limits-example">{'{ type: rate-limit, requests: 100 }'}</code>. With <code>mode: count</code>,
-          this page shows who would be limited, and nothing is rejected.
+          <code class="nowrap">{'{ type: rate-limit, requests: 100 }'}</code>. With <code>mode: count</code>, this page
+          shows who would be limited, and nothing is rejected.
         </Empty>
       )}
       {data !== undefined && data.total > 0 && <Tables data={data} search={parameter('q')} />}
@@ -88,7 +88,7 @@ function Clients({ data, rows, search }: { data: Limits; rows: readonly KeyRow[]
           <>
             {' '}
             Header values are shortened. To identify one, compare its hash with{' '}
-            <code class="limits-example">printf %s "$VALUE" | sha256sum</code>.
+            <code class="nowrap">printf %s "$VALUE" | sha256sum</code>.
           </>
         )}
       </p>

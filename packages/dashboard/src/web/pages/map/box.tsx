@@ -73,7 +73,7 @@ function Lines({ box, marks }: Pick<BoxProps, 'box' | 'marks'>) {
   const showsStatus = status !== '' && (column === 'route' ? hasProblem : !isUsual || note === '');
   return (
     <>
-      <span class="map-line">
+      <span class="row map-line">
         <Sign tone={tone} />
         <span class="visually-hidden">{`${TONE_WORDS[tone]} ${type === 'part' ? column : ''} `}</span>
         <bdi class="map-text map-title">
@@ -82,7 +82,7 @@ function Lines({ box, marks }: Pick<BoxProps, 'box' | 'marks'>) {
         </bdi>
         {isTall ? column !== 'address' && errors : traffic}
       </span>
-      <span class="map-line map-second">
+      <span class="row map-line map-second">
         {subject?.kind === 'backend' && <Swatch pool={subject.pool.name} backend={subject.backend.id} />}
         {type === 'group' && showsStatus && <span class="map-figure">{note}, </span>}
         {!isTall && showsStatus ? state : <bdi class="map-text">{note} </bdi>}
@@ -91,7 +91,7 @@ function Lines({ box, marks }: Pick<BoxProps, 'box' | 'marks'>) {
         {owner}
       </span>
       {isTall && (
-        <span class="map-line map-second">
+        <span class="row map-line map-second">
           {state}
           {traffic}
         </span>

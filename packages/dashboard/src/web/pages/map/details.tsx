@@ -163,7 +163,7 @@ export function Details({ box, filterEvents, onClose }: DetailsProps) {
   };
   return (
     <section class="map-details panel" aria-label="Details" tabIndex={0}>
-      <div class="map-details-header">
+      <div class="map-details-header bar">
         <h2>
           <Sign tone={reading.tone} />
           {part !== undefined && <span class="quiet map-kind">{column} </span>}

@@ -54,7 +54,7 @@ function Toolbar() {
         <option value="owner">Group by owner</option>
         <option value="none">No groups</option>
       </select>
-      <label class="map-check">
+      <label class="check">
         <input
           type="checkbox"
           checked={parameter('show') === 'problems'}

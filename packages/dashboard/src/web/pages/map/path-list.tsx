@@ -20,7 +20,7 @@ export function PathList({ details, ...view }: ViewProps & { details: ComponentC
     view.onClick(box);
   };
   return (
-    <ol class="map-path">
+    <ol class="plain-list map-path">
       {steps.map(({ column, title, current, options }) => {
         const others = options.filter((box) => !current.includes(box));
         const worst = others.toSorted((a, b) => severity(b.reading) - severity(a.reading))[0]?.reading;

@@ -35,7 +35,7 @@ export function TracePanel({ url, resolution, state: { explained, error, isLoadi
   const { query, message, choices } = resolution;
   const isFound = query !== null;
   return (
-    <div class="map-trace panel">
+    <div class="map-trace bar panel">
       <div role="status" class={isLoading ? 'loading' : undefined}>
         {error !== null && (
           <p>

@@ -40,7 +40,7 @@ export function NodeDialog({ row, view }: { row: NodeRow; view: ClusterView }) {
         <a href={href('events', { q: member.id })}>Events</a>
       </p>
       {allowed.length > 0 && (
-        <ul class="nodes-choices">
+        <ul class="plain-list nodes-choices">
           {allowed.map((name) => (
             <li>
               <ActionButton name={name} member={member} view={view} />

@@ -104,7 +104,7 @@ function Header({ timeMs }: { timeMs?: number }) {
       <button type="button" aria-pressed={hasTable} onClick={() => setParameters({ table: hasTable ? '' : 'on' })}>
         Table
       </button>
-      {timeMs !== undefined && <span class="chart-time num quiet">{clock(timeMs)}</span>}
+      {timeMs !== undefined && <span class="at-end num quiet">{clock(timeMs)}</span>}
     </div>
   );
 }

@@ -32,10 +32,10 @@ function Tooltip({ mark }: { mark: Mark }) {
   return (
     <div ref={element} class="chart-tooltip panel" aria-hidden="true">
       {listedEvents(mark).map((event) => (
-        <p>
+        <p class="row">
           <Time ms={event.timeMs} />
           <Sign tone={eventTone(event)} />
-          <bdi>{eventText(event)}</bdi>
+          <bdi class="clamped">{eventText(event)}</bdi>
         </p>
       ))}
       {moreText(mark) !== '' && <small>{moreText(mark)}</small>}

@@ -47,7 +47,7 @@ export function ListenerTable({ listeners, traffic, filter }: Props) {
         .get(name)
         ?.slice(0, ERRORS_SHOWN_COUNT)
         .map((error) => (
-          <small class="routes-line bad">
+          <small class="block bad">
             <Sign tone="bad" />
             {error}
           </small>
@@ -62,7 +62,7 @@ export function ListenerTable({ listeners, traffic, filter }: Props) {
     ...usageColumns<TopologyListener>(({ name }) => traffic.listener(name)),
   ];
   return (
-    <div id="listeners" class="backends-table">
+    <div id="listeners" class="backends-table bare-links">
       <Table
         label="Listeners"
         columns={columns}

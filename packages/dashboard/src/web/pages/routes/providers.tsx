@@ -40,7 +40,7 @@ function Provider({ name, reports }: { name: string; reports: readonly ProviderS
         {title} is {first.state}
         {on(reports.filter(({ state }) => state === first.state))} since {clock(first.since)}.
       </strong>{' '}
-      Changes do not arrive from there. <bdi class="routes-line quiet">{first.error}</bdi>
+      Changes do not arrive from there. <bdi class="block quiet">{first.error}</bdi>
     </Notice>
   );
 }

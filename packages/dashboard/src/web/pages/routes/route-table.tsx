@@ -20,7 +20,7 @@ export const FILTERS_COLUMN: Column<{ readonly filters: readonly string[] }> = {
 };
 
 const matchCell = ({ listener, key, name, position, host, path, match, conditions }: RouteRow) => (
-  <div class="routes-match">
+  <div class="routes-match row">
     <span class="routes-position quiet num">{figure(position)}</span>
     <div>
       <a href={href('map', { listener, route: key })} title="Show on the map">
@@ -31,7 +31,7 @@ const matchCell = ({ listener, key, name, position, host, path, match, condition
       </a>
       {name !== undefined && [' ', <span class="tag">{name}</span>]}
       {conditions.map((condition) => (
-        <small class="routes-line">
+        <small class="block">
           <bdi>{condition}</bdi>
         </small>
       ))}
@@ -58,8 +58,8 @@ function targetCell(route: RouteRow, pools: ReadonlyMap<string, PoolRow>) {
           <Sign tone={tone} />
           {pool}
         </a>{' '}
-        {targets.length > 1 && <span class="routes-note num quiet">{percent} %</span>}{' '}
-        <small class={tone === 'good' ? 'visually-hidden' : `routes-note ${tone}`}>{word}</small>
+        {targets.length > 1 && <span class="nowrap num quiet">{percent} %</span>}{' '}
+        <small class={tone === 'good' ? 'visually-hidden' : `nowrap ${tone}`}>{word}</small>
       </div>
     );
   });

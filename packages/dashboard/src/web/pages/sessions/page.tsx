@@ -30,7 +30,7 @@ const COLUMNS: readonly Column<StickySession>[] = [
     title: 'Session',
     help: 'Long or secret keys are shown as a hash',
     sortBy: ({ key }) => key,
-    cell: ({ key }) => <bdi class="sessions-key">{key}</bdi>,
+    cell: ({ key }) => <bdi class="mono">{key}</bdi>,
   },
   { id: 'pool', title: 'Pool', sortBy: ({ pool }) => pool, cell: ({ pool }) => pool },
   {
@@ -74,7 +74,7 @@ function SessionTable({ rows, isSortable, onRemoved }: TableProps) {
   };
   const columns = [...(isSortable ? COLUMNS : UNSORTED_COLUMNS), ...(useRole('operator') ? [action] : [])];
   return (
-    <div id="sessions">
+    <div id="sessions" class="bare-links">
       <Table label="Sessions" columns={columns} rows={rows} rowKey={({ pool, key }) => `${pool}/${key}`} />
     </div>
   );
@@ -175,7 +175,7 @@ export function SessionsPage() {
           />
           <button type="submit">Find</button>
           {isOperator && pool !== '' && (
-            <button type="button" class="sessions-clear" onClick={() => void removeAll()}>
+            <button type="button" class="at-end" onClick={() => void removeAll()}>
               Remove all …
             </button>
           )}

@@ -10,8 +10,8 @@ export async function removeSession({ pool, key, backend }: StickySession): Prom
   const body = (
     <>
       <p>
-        The next request of <bdi class="sessions-key">{key}</bdi> may go to a backend other than{' '}
-        {backendName(pool, backend)}. The client would lose any state stored only there, such as a shopping cart.
+        The next request of <bdi class="mono">{key}</bdi> may go to a backend other than {backendName(pool, backend)}.
+        The client would lose any state stored only there, such as a shopping cart.
       </p>
       <p>This cannot be undone.</p>
     </>
