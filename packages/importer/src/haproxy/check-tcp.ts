@@ -1,7 +1,7 @@
 /** Translates `tcp-check` sequences, and recognizes the one that selects a Redis master or replica. */
 import { TEXT_MAX_CHARS, unescapeStep } from '@flotilla/shared/schema';
 import type { Pool } from '../translation/draft.ts';
-import { convertRegex, escapeRegex, tokensOf } from '../regex/pcre.ts';
+import { convertRegex, escapeRegex, hexEscape, tokensOf } from '../regex/pcre.ts';
 import type { Statement } from './parse.ts';
 import type { Scope } from './scope.ts';
 
@@ -32,12 +32,10 @@ export function responseRegex(pattern: string): ReturnType<typeof convertRegex> 
   return 'error' in regex || !pattern.includes('.') ? regex : { ...regex, pattern: `(?-s)${regex.pattern}` };
 }
 
-const hex = (char: string): string => `\\x${char.charCodeAt(0).toString(16).padStart(2, '0')}`;
-
 function escapeStep(text: string, source: Statement): string {
   // A byte that was written as an escape must stay one, because steps encode other characters as UTF-8.
   const special = /\\x[89a-f]/i.test(source.text) ? /[\p{Cc}\\\xa0-\xff]/gu : /[\p{Cc}\\]/gu;
-  return text.replace(special, (char) => ESCAPES[char] ?? hex(char));
+  return text.replace(special, (char) => ESCAPES[char] ?? hexEscape(char));
 }
 
 export function sendStep(text: string, source: Statement): Step {
@@ -104,7 +102,7 @@ function withRest(step: Step | string): Step | string {
     step.expectHex === undefined
       ? unescapeStep(Buffer.from(step.expect ?? '').toString('latin1'))
       : Buffer.from(step.expectHex, 'hex').toString('latin1');
-  const expectRegex = `(?:${step.expectRegex ?? escapeRegex(bytes).replace(/[^ -~]/g, hex)}).*`;
+  const expectRegex = `(?:${step.expectRegex ?? escapeRegex(bytes).replace(/[^ -~]/g, hexEscape)}).*`;
   return expectRegex.length > TEXT_MAX_CHARS ? 'The text is too long. Expect a part of it.' : { expectRegex };
 }
 

@@ -1,13 +1,12 @@
 /** Translates `access_log`. nginx has it for each block, and Flotilla for each listener. */
 import type { Listener } from '../translation/draft.ts';
 import type { Report } from '../translation/report.ts';
-import type { Statement } from './parse.ts';
+import { type Statement, subtree } from './parse.ts';
 import type { Scope } from './scope.ts';
 
 const isOff = ({ args: [path] }: Statement): boolean => path === 'off' || path === '/dev/null';
 
-const logsIn = (statement: Statement): Statement[] =>
-  statement.name === 'access_log' ? [statement] : (statement.children ?? []).flatMap(logsIn);
+const logsIn = (block: Statement): Statement[] => subtree(block).filter(({ name }) => name === 'access_log');
 
 /** A listener logs all its requests if one of its blocks logs any. */
 export function accessLogOf(servers: readonly Scope[], report: Report): Pick<Listener, 'accessLog'> {

@@ -1,9 +1,9 @@
 /** Classifies the directives that no part of the translator has used. */
-import type { Outcome, Report } from '../translation/report.ts';
+import type { Report } from '../translation/report.ts';
 import { reportValue } from './differences.ts';
 import type { Statement } from './parse.ts';
 
-type Entry = readonly [names: RegExp, outcome: Outcome, message: string];
+type Entry = readonly [names: RegExp, outcome: 'notNeeded' | 'different' | 'unsupported', message: string];
 
 const names = (list: string): RegExp =>
   new RegExp(`^(?:${list.trim().split(/\s+/).join('|').replaceAll('*', '\\w*')})$`);
@@ -24,7 +24,7 @@ const CATALOG: readonly Entry[] = [
   [
     names(`user worker_* pid daemon master_process events load_module env pcre_jit thread_pool timer_resolution
       lock_file working_directory`),
-    'not-needed',
+    'notNeeded',
     'Flotilla manages its own process and threads.',
   ],
   [
@@ -33,7 +33,7 @@ const CATALOG: readonly Entry[] = [
       keepalive_time keepalive_disable *_socket_keepalive http2_* http3_* quic_* *_pool_size postpone_output
       client_body_in_* resolver resolver_timeout ssl_session_* ssl_dhparam preread_timeout proxy_protocol_timeout
       *send_lowat read_ahead keepalive_min_timeout ssl_certificate_cache gzip_window gzip_hash`),
-    'not-needed',
+    'notNeeded',
     'Flotilla manages buffers, connections and name lookups itself.',
   ],
   [
@@ -41,18 +41,18 @@ const CATALOG: readonly Entry[] = [
       gzip_http_version proxy_pass_header underscores_in_headers ignore_invalid_headers *_in_redirect absolute_redirect
       proxy_ssl_session_reuse msie_* early_hints proxy_half_close recursive_error_pages
       proxy_ignore_client_abort proxy_force_ranges`),
-    'not-needed',
+    'notNeeded',
     'Flotilla has no such setting. See "Differences" in docs/migrate/nginx.md.',
   ],
   [
     names('error_log log_* *_log_level rewrite_log open_log_file_cache uninitialized_variable_warn status_zone'),
-    'not-needed',
+    'notNeeded',
     'Nodes have their own logs and metrics.',
   ],
   [
     names(`fastcgi_* uwsgi_* scgi_* proxy_cache_* proxy_no_cache proxy_ignore_headers limit_conn_* sub_filter_* lua_*
       ssl_trusted_certificate ssl_stapling_* charset_* brotli_* js_import js_path auth_delay ssi_* zstd_*`),
-    'not-needed',
+    'notNeeded',
     'It only configures a feature that is reported where it is switched on.',
   ],
   [
@@ -122,16 +122,14 @@ export const restrictionAdvice = ({ name }: Statement): string =>
     ? 'The file cannot be read, and may restrict access. Copy it, use --root, or import the output of nginx -T.'
     : 'This directive may restrict access, and has no equivalent. Replace it by a filter or a plug-in.';
 
-const LINE_OF_TABLE: Entry = [TRANSLATABLE, 'not-needed', 'See the outcome of its block.'];
+const LINE_OF_TABLE: Entry = [TRANSLATABLE, 'notNeeded', 'See the outcome of its block.'];
 
 /** Gives an outcome to every directive that has none yet, unless it is unknown. */
 export function classifyRest(statements: readonly Statement[], report: Report): void {
   const unhandled = new Set(report.unhandled());
   const visit = (statement: Statement, inherited: Entry | undefined, isInternal: boolean): void => {
     const entry = unhandled.has(statement) ? (inherited ?? entryOf(statement, isInternal)) : undefined;
-    if (entry?.[1] === 'not-needed') report.notNeeded(statement, entry[2]);
-    else if (entry?.[1] === 'different') report.different(statement, entry[2]);
-    else if (entry !== undefined) report.unsupported(statement, entry[2]);
+    if (entry !== undefined) report[entry[1]](statement, entry[2]);
     if (statement.name === 'types') return;
     if (inherited !== LINE_OF_TABLE) reportValue(statement, report);
     const children = statement.children ?? [];
@@ -149,9 +147,9 @@ function entryOf({ name, args }: Statement, isInternal: boolean): Entry | undefi
   if (name === 'keepalive_timeout' || name === 'set_real_ip_from')
     return [TRANSLATABLE, 'different', 'Flotilla has this setting only for a whole listener, so it is ignored here.'];
   const entry = CATALOG.find(([pattern]) => pattern.test(name));
-  if (entry?.[1] === 'not-needed') return entry;
-  if (TRANSLATABLE.test(name)) return [TRANSLATABLE, 'not-needed', 'No imported route uses it.'];
-  if (args[0] === 'off' && name !== 'merge_slashes') return [TRANSLATABLE, 'not-needed', 'It is switched off.'];
+  if (entry?.[1] === 'notNeeded') return entry;
+  if (TRANSLATABLE.test(name)) return [TRANSLATABLE, 'notNeeded', 'No imported route uses it.'];
+  if (args[0] === 'off' && name !== 'merge_slashes') return [TRANSLATABLE, 'notNeeded', 'It is switched off.'];
   if (entry !== undefined || !HARMLESS.test(name)) return entry;
   return [HARMLESS, 'unsupported', 'Flotilla has no equivalent, so it is ignored. Check whether you need it.'];
 }

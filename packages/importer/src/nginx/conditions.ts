@@ -2,8 +2,8 @@
 import { canonicalIp, isCidr } from '@flotilla/shared/schema';
 import type { Match } from '../translation/draft.ts';
 import { canConsume } from '../regex/list-item.ts';
-import { choicesOf, withoutLookaheads } from '../regex/lookahead.ts';
-import { convertRegex, escapeRegex, hasAlternatives, tokensOf } from '../regex/pcre.ts';
+import { withoutLookaheads } from '../regex/lookahead.ts';
+import { choicesOf, convertRegex, escapeRegex, hasAlternatives, tokensOf } from '../regex/pcre.ts';
 import { knowsClientIp, SKIPPED_PROXY, withSkippedProxy } from './client-ip.ts';
 import { addRejection, METHODS } from './rejections.ts';
 import { dependsOnSlashes } from './locations.ts';

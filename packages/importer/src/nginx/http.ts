@@ -9,7 +9,7 @@ import { proxySettings } from './client-ip.ts';
 import { wildcardPattern } from './conditions.ts';
 import { withRejections } from './rejections.ts';
 import { addListener, checkVerification, type Socket, socketsOf } from './listen.ts';
-import type { Statement } from './parse.ts';
+import { type Statement, subtree } from './parse.ts';
 import { BODY_PAUSE_MS } from './proxy.ts';
 import { durationMs, present, parameter, type Scope, sizeBytes } from './scope.ts';
 import { serverRoutes } from './script.ts';
@@ -94,20 +94,16 @@ function limitConnections(listener: Listener, { servers, defaultServer, options 
 
 /** A listener has one limit, so the largest buffer of all its servers and locations applies. */
 function limitHeaders(listener: Listener, { servers }: Socket, { report }: Section): void {
-  const visit = (statement: Statement): void => {
-    const { name, args, children } = statement;
-    for (const child of children ?? []) visit(child);
-    if (!HEADER_BUFFERS.includes(name)) return;
+  const roots = [...servers].flatMap((server) => [server.statement, ...HEADER_BUFFERS.flatMap((it) => server.all(it))]);
+  for (const statement of roots.flatMap(subtree).filter(({ name }) => HEADER_BUFFERS.includes(name))) {
+    const { name, args } = statement;
     const bytes = sizeBytes(args.at(-1) ?? '') ?? 0;
     const totalBytes = bytes * (args.length > 1 ? Number(args[0]) || 1 : 1);
     allowHeaders(listener, { totalBytes, urlBytes: name.includes('client') ? bytes : 0 }, statement, report);
-  };
-  for (const server of servers)
-    for (const statement of [server.statement, ...HEADER_BUFFERS.flatMap((name) => server.all(name))]) visit(statement);
+  }
 }
 
-const hasBackend = ({ name, children }: Statement): boolean =>
-  name === 'proxy_pass' || name === 'grpc_pass' || (children ?? []).some(hasBackend);
+const hasBackend = (block: Statement): boolean => subtree(block).some(({ name }) => /^(?:proxy|grpc)_pass$/.test(name));
 
 /** A header such as SCRIPT_NAME can avoid an access rule, so the stricter server decides if those of a port disagree. */
 function dropsUnderscores({ servers }: Socket, { report }: Section): boolean {

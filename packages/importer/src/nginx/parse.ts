@@ -131,3 +131,6 @@ function displayText(words: readonly string[]): string {
   const text = shown.join(' ').replace(/\s+/g, ' ');
   return text.length > TEXT_MAX_CHARS ? `${text.slice(0, TEXT_MAX_CHARS)}…` : text;
 }
+
+/** Returns a statement and all statements in it. */
+export const subtree = (root: Statement): Statement[] => [root, ...(root.children ?? []).flatMap(subtree)];

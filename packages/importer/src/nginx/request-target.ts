@@ -1,12 +1,10 @@
 /** Splits an expression for `$request_uri` into conditions on the path and on the query. */
 import type { Match } from '../translation/draft.ts';
 import { canConsume } from '../regex/list-item.ts';
-import { choicesOf } from '../regex/lookahead.ts';
-import { tokensOf } from '../regex/pcre.ts';
+import { choicesOf, QUANTIFIER, tokensOf } from '../regex/pcre.ts';
 
 /** Replaces an anchor that cannot match in one part of the target. */
 const NEVER = '(?:$.)';
-const QUANTIFIER = /^(?:[*+?]|\{\d)/;
 /** These tokens stand for any text, so they are no attempt to find percent-encoding. */
 const WILDCARD = /^(?:\.|\[\^(?:\\?[/?&])+\])$/;
 const ALTERNATIVES_MAX_COUNT = 8;

@@ -4,6 +4,7 @@ import { isHostName, RESERVED_HEADERS } from '@flotilla/shared';
 import type { Filter } from '../translation/draft.ts';
 import { locationFor } from './locations.ts';
 import type { Statement } from './parse.ts';
+import type { Target } from './pools.ts';
 import { durationMs, pathIn, present, type Scope, sizeBytes } from './scope.ts';
 import type { Branch, Site } from './site.ts';
 import { ADD_HEADER_STATUSES } from './syntax.ts';
@@ -12,10 +13,7 @@ import { template } from './variables.ts';
 type Rewrites = Extract<Filter, { type: 'rewrite-response' }>;
 type CookieFlags = NonNullable<Rewrites['cookieFlags']>;
 
-interface Proxied {
-  readonly statement: Statement;
-  readonly authority: string;
-  readonly isTls: boolean;
+interface Proxied extends Target {
   readonly uri: string;
   readonly prefix: string | null;
   /** The fixed Host header of the request, or null. */

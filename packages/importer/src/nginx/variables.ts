@@ -1,7 +1,7 @@
 /** Converts text with nginx variables into Flotilla's templates. */
 import { NGINX_VARIABLES } from '@flotilla/shared';
 import { RESPONSE_VARIABLES } from './differences.ts';
-import type { Statement } from './parse.ts';
+import { type Statement, subtree } from './parse.ts';
 import type { Branch, Site } from './site.ts';
 
 const VARIABLE = /\$(?:\{(\w+)\}|(\d|\w+))/g;
@@ -97,11 +97,7 @@ export const groupNamesIn = ({ name, args, children }: Statement): string[] =>
 
 /** A variable that `set` or `auth_request_set` defines is empty until it is assigned. */
 export function initialVariables(site: Site): Branch['variables'] {
-  const descendants = (statement: Statement): Statement[] => [
-    statement,
-    ...(statement.children ?? []).flatMap(descendants),
-  ];
-  const statements = descendants(site.server.statement);
+  const statements = subtree(site.server.statement);
   const groups = new Set(statements.flatMap(groupNamesIn));
   const blank: Branch = { match: {}, scope: site.server, variables: new Map(), path: null, redirects: 0 };
   const names = statements

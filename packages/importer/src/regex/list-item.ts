@@ -1,7 +1,7 @@
 /** Builds regular expressions that test one item of a list, such as a parameter of a query, as it was sent. */
 import { Regex } from '@flotilla/shared/runtime';
 import { isIpv4, TEXT_MAX_CHARS } from '@flotilla/shared/schema';
-import { escapeRegex, tokensOf } from './pcre.ts';
+import { escapeRegex, hexEscape, tokensOf } from './pcre.ts';
 
 const FLAGS = /^\(\?[a-zA-Z-]+\)$/;
 const STRUCTURE = /^(?:[()|^$*+?]|\{\d|\\[AbBzQ])/;
@@ -12,7 +12,6 @@ const BYTES = Array.from({ length: 256 }, (_, code) => String.fromCharCode(code)
 
 const opens = (token: string): boolean => token.startsWith('(') && !FLAGS.test(token);
 const closes = (token: string): boolean => token === ')';
-const hex = (character: string): string => `\\x${character.charCodeAt(0).toString(16).padStart(2, '0')}`;
 
 /** Whether a token of an expression can consume one of the characters. */
 export function canConsume(token: string, characters: string): boolean {
@@ -30,7 +29,7 @@ function without(token: string, separators: string): string {
   const listed = BYTES.filter((byte) => (regex.test(byte) && !separators.includes(byte)) !== isNegated);
   const isInner = (byte: string): boolean =>
     [-1, 1].every((step) => listed.includes(String.fromCharCode(byte.charCodeAt(0) + step)));
-  const ranges = listed.map((byte) => (isInner(byte) ? '-' : /\w/.test(byte) ? byte : hex(byte)));
+  const ranges = listed.map((byte) => (isInner(byte) ? '-' : /\w/.test(byte) ? byte : hexEscape(byte)));
   return listed.length === 0 ? NEVER : `[${isNegated ? '^' : ''}${ranges.join('').replace(/-+/g, '-')}]`;
 }
 

@@ -1,5 +1,5 @@
 /** Replaces the negative lookaheads of an expression, which RE2 lacks, by expressions that must not match. */
-import { tokensOf } from './pcre.ts';
+import { choicesOf, opens, QUANTIFIER, tokensOf } from './pcre.ts';
 
 /** Matches a string that matches `pattern` and none of `excluded`. */
 export interface Term {
@@ -9,11 +9,9 @@ export interface Term {
 
 const TERMS_MAX_COUNT = 16;
 const LOOKAHEAD = '(?!';
-const QUANTIFIER = /^(?:[*+?]|\{\d)/;
 /** `^((?!text).)*$` is the usual idiom for "does not contain `text`". */
 const NOWHERE = /^\^\((?:\?:)?\(\?!([^()]*)\)\.\)\*\$$/;
 
-const opens = (token: string): boolean => token.startsWith('(') && !token.endsWith(')');
 const captures = (token: string): boolean => /^\((?:\?P?[<']\w|$)/.test(token);
 
 /**
@@ -65,16 +63,4 @@ function contentAt(tokens: readonly string[], start: number): string[] {
   const group = tokens.slice(start);
   const end = group.findIndex((token) => (depth += Number(opens(token)) - Number(token === ')')) === 0);
   return group.slice(1, end);
-}
-
-/** Splits at each of the `separators` that is outside all groups. */
-export function choicesOf(tokens: readonly string[], separators: readonly string[] = ['|']): string[][] {
-  const choices: string[][] = [[]];
-  let depth = 0;
-  for (const token of tokens) {
-    depth += Number(opens(token)) - Number(token === ')');
-    if (depth === 0 && separators.includes(token)) choices.push([]);
-    else choices.at(-1)?.push(token);
-  }
-  return choices;
 }

@@ -21,7 +21,7 @@ const TOKEN = new RegExp(
   ].join('|'),
   'gs',
 );
-const QUANTIFIER = /^(?:[*+?]|\{\d)/;
+export const QUANTIFIER = /^(?:[*+?]|\{\d)/;
 const POSSESSIVE = /^(?:[*+?]|\{.*\})\+$/;
 const LITERAL = /^(?:[^\\^$.|?*+()[{]|\\\W)$/;
 
@@ -88,13 +88,23 @@ function neverBacktracks(tokens: readonly string[], at: number): boolean {
   return LITERAL.test(next) && !QUANTIFIER.test(following) && !new Regex(`(?i)${atom}`).test(next.slice(-1));
 }
 
-/** Whether the expression has a `|` outside all groups. */
-export function hasAlternatives(regex: string): boolean {
+/** Whether a token opens a group. Flags and comments, such as `(?i)`, are one token. */
+export const opens = (token: string): boolean => token.startsWith('(') && !token.endsWith(')');
+
+/** Splits at each of the `separators` that is outside all groups. */
+export function choicesOf(tokens: readonly string[], separators: readonly string[] = ['|']): string[][] {
+  const choices: string[][] = [[]];
   let depth = 0;
-  for (const token of tokensOf(regex)) {
-    if (token === '|' && depth === 0) return true;
-    // Flags and comments, such as `(?i)`, are one token.
-    depth += Number(token.startsWith('(') && !token.endsWith(')')) - Number(token === ')');
+  for (const token of tokens) {
+    depth += Number(opens(token)) - Number(token === ')');
+    if (depth === 0 && separators.includes(token)) choices.push([]);
+    else choices.at(-1)?.push(token);
   }
-  return false;
+  return choices;
 }
+
+/** Whether the expression has a `|` outside all groups. */
+export const hasAlternatives = (regex: string): boolean => choicesOf(tokensOf(regex)).length > 1;
+
+/** Returns the escape for a character of one byte, such as `\x0a`. */
+export const hexEscape = (character: string): string => `\\x${character.charCodeAt(0).toString(16).padStart(2, '0')}`;

@@ -7,7 +7,8 @@ import { allOf, type Section, type Statement } from '../parse.ts';
 import { headerAtom, isEdited, readsEditedHeader } from './doubts.ts';
 import { and, certainly, type Formula, leavesOf, not, or, unknownsOf, Untranslatable, usually } from './formula.ts';
 import { HEADER_ACTION } from './header-edits.ts';
-import { type CacheRule, filtersFor } from './plan.ts';
+import { filtersFor } from './plan.ts';
+import type { AppliedRule } from './rule-list.ts';
 import { attempt, blame, differs, type Scope } from './scope.ts';
 import { constant } from './values.ts';
 
@@ -22,7 +23,7 @@ const RESTRICTING_EDIT =
 const REMOVED_LIFETIME = /^(?:http-response del-header |rspi?del \^?)(?:cache-control|expires)/i;
 
 /** `rules` are the cache rules of the section of `scope`, whose other rules have all been translated. */
-export function cacheFilters(rules: readonly CacheRule[], scope: Scope): Filter[] {
+export function cacheFilters(rules: readonly AppliedRule[], scope: Scope): Filter[] {
   const { report } = scope.context;
   return [...Map.groupBy(rules, ({ rule }) => rule.args[0] ?? '')].flatMap(([name, own]) => {
     const section = scope.proxies.sections.find(({ kind, header }) => kind === 'cache' && header.words[1] === name);
@@ -49,7 +50,7 @@ export function cacheFilters(rules: readonly CacheRule[], scope: Scope): Filter[
 }
 
 /** Returns the requests for which HAProxy certainly both uses and fills the cache. */
-function conditionOf(rules: readonly CacheRule[], scope: Scope): Formula {
+function conditionOf(rules: readonly AppliedRule[], scope: Scope): Formula {
   const [uses = [], stores = []] = ['cache-use', 'cache-store'].map((action) =>
     rules.filter(({ rule }) => rule.action === action),
   );

@@ -4,7 +4,7 @@
  */
 import { Regex } from '@flotilla/shared/runtime';
 import { TEXT_MAX_CHARS } from '@flotilla/shared/schema';
-import { hasAlternatives, tokensOf } from '../../regex/pcre.ts';
+import { hasAlternatives, hexEscape, tokensOf } from '../../regex/pcre.ts';
 
 /** An edge consumes a character, requires the start or the end of the text, or is always open. */
 interface State {
@@ -88,8 +88,7 @@ function classOf(isMember: readonly boolean[]): string {
   const isNegated = isMember.at(-1) === true;
   const listed = ALPHABET.filter((_, at) => isMember[at] !== isNegated);
   if (listed.length === 0) return '[\\s\\S]';
-  const escaped = (character = ''): string =>
-    /[\w/]/.test(character) ? character : `\\x${character.charCodeAt(0).toString(16).padStart(2, '0')}`;
+  const escaped = (character = ''): string => (/[\w/]/.test(character) ? character : hexEscape(character));
   const runs = Map.groupBy(listed, (character, at) => character.charCodeAt(0) - at).values();
   const text = [...runs].map((run) => escaped(run[0]) + (run.length > 1 ? `-${escaped(run.at(-1))}` : '')).join('');
   return listed.length === 1 && !isNegated ? text : `[${isNegated ? '^' : ''}${text}]`;

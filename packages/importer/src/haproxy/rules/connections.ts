@@ -5,14 +5,8 @@ import { and, type Formula, leavesOf, not, or, possibly, substitute, unknownsOf 
 import { complement, networksOf, type Ranges, rangesOf, withAllEmbeddedForms } from './networks.ts';
 import { applyStateRule, noEquivalent, REJECTION } from './request-rules.ts';
 import { assume } from './restrictions.ts';
-import { CONNECTION_RULES, type Rule, rulesOf } from './rule-list.ts';
+import { type AppliedRule, CONNECTION_RULES, type Rule, rulesOf } from './rule-list.ts';
 import { differs, type Scope, unknown } from './scope.ts';
-
-/** The connections that one rule rejects. The condition can have unknown parts. */
-export interface Rejection {
-  readonly condition: Formula;
-  readonly rule: Rule;
-}
 
 export type Access = Pick<Listener, 'allow' | 'deny' | 'maxConnectionsPerClient' | 'maxConnectionsPerClientScope'>;
 
@@ -28,8 +22,8 @@ function conditionOf(rule: Rule): Formula {
   );
 }
 
-function rejectionsOfList(rules: readonly Rule[]): Rejection[] {
-  const rejections: Rejection[] = [];
+function rejectionsOfList(rules: readonly Rule[]): AppliedRule[] {
+  const rejections: AppliedRule[] = [];
   let remaining: Formula = true;
   for (const rule of rules) {
     const { action, scope, statement } = rule;
@@ -53,12 +47,12 @@ function rejectionsOfList(rules: readonly Rule[]): Rejection[] {
   return rejections.filter(({ condition }) => condition !== false);
 }
 
-export function rejectionsOf(scope: Scope): Rejection[] {
+export function rejectionsOf(scope: Scope): AppliedRule[] {
   return [...CONNECTION_RULES, /^tcp-response content /].flatMap((phase) => rejectionsOfList(rulesOf(scope, [phase])));
 }
 
 /** Moves the limits on concurrent connections from the rejections to the listener. */
-export function limitConnections(rejections: readonly Rejection[], access: Access): Rejection[] {
+export function limitConnections(rejections: readonly AppliedRule[], access: Access): AppliedRule[] {
   return rejections.map(({ condition, rule }) => {
     const counts = unknownsOf(condition).flatMap(({ limit }) => (limit?.type === 'connections' ? [limit.count] : []));
     if (counts.length === 0) return { condition, rule };

@@ -1,14 +1,13 @@
 /** Recognizes tests of stick table counters that correspond to a rate limit or a connection limit. */
 import { validName } from '../../translation/draft.ts';
 import { allOf, lastOf } from '../parse.ts';
+import { DAY_MS, durationMs } from '../values.ts';
 import { and, type Formula, type Unknown } from './formula.ts';
 import type { Test } from './patterns.ts';
 import { differs, type Site, unknown, type Value } from './scope.ts';
 import { derived } from './values.ts';
 
-const UNITS_MS: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 };
 const PERIOD_MIN_MS = 100;
-const PERIOD_MAX_MS = 86_400_000;
 
 /** Returns the highest count that the test lets pass. */
 function maximumOf({ patterns: [operator, limit, ...rest] }: Test): number | null {
@@ -20,9 +19,8 @@ function periodOf(table: string, { scope }: Site): number | null {
   const section = (scope.proxies.backends.get(table) ?? scope.proxies.frontends.find(({ name }) => name === table))
     ?.section;
   const statement = section === undefined ? null : lastOf(section, 'stick-table');
-  const [, count, unit = 'ms'] = /http_req_rate\((\d+)(ms|[smhd])?\)/.exec(statement?.words.join(' ') ?? '') ?? [];
-  const periodMs = Number(count) * (UNITS_MS[unit] ?? 1);
-  if (statement === null || !(periodMs >= PERIOD_MIN_MS && periodMs <= PERIOD_MAX_MS)) return null;
+  const periodMs = durationMs(/http_req_rate\((\d+(?:ms|[smhd])?)\)/.exec(statement?.words.join(' ') ?? '')?.[1]) ?? 0;
+  if (statement === null || !(periodMs >= PERIOD_MIN_MS && periodMs <= DAY_MS)) return null;
   scope.context.report.translated(statement);
   if (statement.words.includes('size'))
     scope.context.report.different(statement, '`size` does not limit the number of clients that are counted.');

@@ -124,6 +124,9 @@ export function leavesOf(formula: Formula): (Atom | Unknown)[] {
 
 export const unknownsOf = (formula: Formula): Unknown[] => leavesOf(formula).filter((leaf) => leaf.kind === 'unknown');
 
+export const doubtsOf = (formula: Formula): Doubt[] =>
+  leavesOf(formula).flatMap((leaf) => (leaf.kind === 'atom' ? (leaf.doubts ?? []) : []));
+
 /** The requests for which the formula may be true, whatever its unknown parts are. */
 export const possibly = (formula: Formula): Formula =>
   substitute(formula, (leaf, isPositive) => (leaf.kind === 'unknown' ? isPositive : leaf));

@@ -6,7 +6,7 @@ import { type Access, accessLists, limitConnections, rejectionsOf, testsOnlyClie
 import { doubtful } from './doubts.ts';
 import { errorPageFilters, replyFor } from './error-pages.ts';
 import { failoverPools } from './failover.ts';
-import { and, certainly, type Formula, leavesOf, possibly, substitute, unknownsOf, type When } from './formula.ts';
+import { and, certainly, doubtsOf, type Formula, possibly, substitute, unknownsOf, type When } from './formula.ts';
 import { addForwardingHeaders, addMonitor, compressionFilters, hideStatistics } from './options.ts';
 import { type Action, appendFilter, closingComment, Plan, settle } from './plan.ts';
 import { applyRequestRules } from './request-rules.ts';
@@ -43,20 +43,10 @@ function translateStage(scope: Scope, access: Access | null): Stage {
   const all = rejectionsOf(scope);
   const rejections = access === null ? all : limitConnections(all, access);
   const listed = access === null ? [] : rejections.filter(({ condition }) => testsOnlyClients(condition));
-  if (access !== null)
-    Object.assign(
-      access,
-      accessLists(
-        listed.map(({ condition }) => condition),
-        scope,
-      ),
-    );
-  for (const { condition, rule } of rejections.filter((rejection) => !listed.includes(rejection))) {
-    attempt(
-      () => restrict(condition, rule, plan),
-      (reason) => plan.close(condition, rule, reason),
-    );
-  }
+  const refused = listed.map(({ condition }) => condition);
+  if (access !== null) Object.assign(access, accessLists(refused, scope));
+  for (const { condition, rule } of rejections.filter((rejection) => !listed.includes(rejection)))
+    plan.orClose(condition, rule, () => restrict(condition, rule, plan));
   if (access !== null) addMonitor(scope, plan);
   for (const phase of REQUEST_RULES) applyRequestRules(rulesOf(scope, [phase]), plan);
   hideStatistics(scope, plan);
@@ -190,8 +180,7 @@ class Router {
     site.scope.context.report.translated(site.statement);
     return attempt(
       () => {
-        const unsure =
-          leavesOf(condition).some((leaf) => leaf.kind === 'atom' && leaf.doubts !== undefined) && this.#isRestricted;
+        const unsure = doubtsOf(condition).length > 0 && this.#isRestricted;
         const badRequests = routesOf(unsure && possibly(doubtful(condition, site, true)), [BAD_REQUEST]);
         if (!this.#mustClose(choice)) return [...badRequests, ...routesOf(settle(condition, site), branches)];
         const certain = routesOf(certainly(condition), branches);

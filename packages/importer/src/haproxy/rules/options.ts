@@ -19,8 +19,7 @@ function ownSetting(scope: Scope, ...words: string[]): Statement | null {
   const { section } = scope.frontend;
   // A frontend can have thousands of rules and backends, so its result is remembered.
   const inEffect = effective.getOrInsertComputed(section, () => new Map<string, Statement | null>());
-  if (!inEffect.has(words.join())) inEffect.set(words.join(), lastOf(section, ...words));
-  return statement === inEffect.get(words.join()) ? null : statement;
+  return statement === inEffect.getOrInsertComputed(words.join(), () => lastOf(section, ...words)) ? null : statement;
 }
 
 export function compressionFilters(scope: Scope): Filter[] {
@@ -105,10 +104,7 @@ export function hideStatistics(scope: Scope, plan: Plan): void {
     query === undefined
       ? compileAcl(['path_beg', '--', path], site)
       : and(compileAcl(['path', '--', path], site), queryAtom(`^${escapeRegex(query)}`));
-  attempt(
-    () => plan.exit(condition, { respond: { status: 404 } }),
-    (reason) => plan.close(condition, site, reason),
-  );
+  plan.orClose(condition, site, () => plan.exit(condition, { respond: { status: 404 } }));
 }
 
 export function addMonitor(scope: Scope, plan: Plan): void {

@@ -10,8 +10,8 @@ import { strictly, withoutEditedHeaders } from './doubts.ts';
 import {
   and,
   certainly,
+  doubtsOf,
   type Formula,
-  leavesOf,
   not,
   or,
   possibly,
@@ -19,7 +19,7 @@ import {
   Untranslatable,
   usually,
 } from './formula.ts';
-import type { Rule } from './rule-list.ts';
+import type { AppliedRule } from './rule-list.ts';
 import { attempt, blame, type Site } from './scope.ts';
 import { conditionsOf, formulaOf, termsOf } from './terms.ts';
 
@@ -31,12 +31,6 @@ export interface Exit {
   readonly action: Action;
   /** The filters that precede the rule, other than the leading ones. */
   readonly filters: readonly Filter[];
-}
-
-/** A `cache-use` or `cache-store` rule, with the requests to which it applies. */
-export interface CacheRule {
-  readonly condition: Formula;
-  readonly rule: Rule;
 }
 
 /** The number of filters that one rule may become. */
@@ -59,10 +53,8 @@ export function filtersFor(condition: Formula, filter: Filter, isExclusive = fal
 /** Returns the requests to which a rule that restricts nothing applies, and reports what is lost. */
 export function settle(condition: Formula, site: Site): Formula {
   const { report } = site.scope.context;
-  for (const leaf of leavesOf(condition)) {
-    for (const { description } of leaf.kind === 'atom' ? (leaf.doubts ?? []) : [])
-      report.different(site.statement, `The condition can have another result for requests with ${description}.`);
-  }
+  for (const { description } of doubtsOf(condition))
+    report.different(site.statement, `The condition can have another result for requests with ${description}.`);
   const unknowns = unknownsOf(condition);
   if (unknowns.length === 0) return condition;
   for (const { role, origin, reason } of unknowns) if (role === 'remainder') report.different(origin, reason);
@@ -124,7 +116,7 @@ export class Plan {
   /** The filters for the routes that forward requests. */
   readonly trailing: Filter[] = [];
   readonly exits: Exit[] = [];
-  readonly cacheRules: CacheRule[] = [];
+  readonly cacheRules: AppliedRule[] = [];
   /** The requests that no `allow` rule has exempted from the current list of rules. */
   remaining: Formula = true;
   /** Whether some requests are rejected or must authenticate. */
@@ -159,6 +151,11 @@ export class Plan {
 
   close(condition: Formula, site: Site, reason: string): void {
     this.add(closingFilters(condition, site, reason));
+  }
+
+  /** Runs `translate`, and closes the requests to which the rule applies if it has no equivalent. */
+  orClose(condition: Formula, site: Site, translate: () => void): void {
+    attempt(translate, (reason) => this.close(condition, site, reason));
   }
 
   /** Like `close`, but joins filters that differ only in `pathRegex`. One for each pair of rewrites would be too many. */

@@ -123,10 +123,6 @@ export function applyRequestRules(rules: readonly Rule[], plan: Plan): void {
   for (const rule of rules) {
     const condition = !plan.isFinal && and(rule.condition(), plan.remaining);
     if (condition === false) rule.scope.context.report.notNeeded(rule.statement, 'It never applies.');
-    else
-      attempt(
-        () => apply(condition, rule, plan),
-        (reason) => plan.close(condition, rule, reason),
-      );
+    else plan.orClose(condition, rule, () => apply(condition, rule, plan));
   }
 }

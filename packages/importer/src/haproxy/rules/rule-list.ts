@@ -12,6 +12,12 @@ export interface Rule extends Site {
   condition(scope?: Scope): Formula;
 }
 
+/** A rule with the requests or connections to which it applies. The condition can have unknown parts. */
+export interface AppliedRule {
+  readonly condition: Formula;
+  readonly rule: Rule;
+}
+
 export const CONNECTION_RULES = [/^tcp-request connection /, /^tcp-request session /, /^tcp-request content /];
 export const REQUEST_RULES = [/^block /, /^http-request /, /^req(?!add)/, /^reqadd /];
 export const REDIRECT_RULES = [/^redirect /];

@@ -1,13 +1,6 @@
 /** Builds the routes of a listener in TCP mode, which can depend only on the server name. */
 import type { Listener, Route } from '../../translation/draft.ts';
-import {
-  type Access,
-  accessLists,
-  limitConnections,
-  type Rejection,
-  rejectionsOf,
-  testsOnlyClients,
-} from './connections.ts';
+import { type Access, accessLists, limitConnections, rejectionsOf, testsOnlyClients } from './connections.ts';
 import { failoverPools } from './failover.ts';
 import {
   and,
@@ -22,7 +15,14 @@ import {
   unknownsOf,
 } from './formula.ts';
 import { settle } from './plan.ts';
-import { AFTER_RESPONSE_RULES, REDIRECT_RULES, REQUEST_RULES, RESPONSE_RULES, rulesOf } from './rule-list.ts';
+import {
+  AFTER_RESPONSE_RULES,
+  type AppliedRule,
+  REDIRECT_RULES,
+  REQUEST_RULES,
+  RESPONSE_RULES,
+  rulesOf,
+} from './rule-list.ts';
 import { assuming, blame, differs, enter, type Scope, type Site, unknown } from './scope.ts';
 import { type Choice, choicesOf } from './selection.ts';
 
@@ -52,7 +52,7 @@ function close(condition: Formula, site: Site): Formula {
 }
 
 /** Returns what a backend rejects. One in HTTP mode applies its HTTP rules even behind a frontend in TCP mode. */
-function backendRejections(scope: Scope): Rejection[] {
+function backendRejections(scope: Scope): AppliedRule[] {
   if (scope.proxy === scope.frontend) return [];
   const rules =
     scope.proxy.mode === 'tcp'
@@ -65,7 +65,7 @@ function backendRejections(scope: Scope): Rejection[] {
   return [...rejectionsOf(scope), ...others.map((rule) => ({ condition: unknown(rule, reason), rule }))];
 }
 
-function targetsOf(choice: Choice, rejections: readonly Rejection[], failover: string | undefined): Target[] {
+function targetsOf(choice: Choice, rejections: readonly AppliedRule[], failover: string | undefined): Target[] {
   const { backend, site } = choice;
   const { proxies, context } = site.scope;
   const proxy = proxies.backends.get(backend ?? '');
@@ -183,7 +183,7 @@ export function translateStream(scope: Scope): Access & { routes: Route[] } & Pa
   const own = { ...scope, fetched: new Set<string>() };
   const choices = choicesOf(own);
   const failovers = failoverPools(choices, own);
-  const cache = new Map<string | null, Rejection[]>();
+  const cache = new Map<string | null, AppliedRule[]>();
   for (const { backend, site } of choices) {
     const proxy = scope.proxies.backends.get(backend ?? '');
     if (!cache.has(backend)) cache.set(backend, proxy === undefined ? [] : backendRejections(enter(scope, proxy)));

@@ -29,10 +29,8 @@ const regexes = new WeakMap<Atom, Regex>();
 /** Returns null if it cannot be decided. */
 function accepts(test: Atom, value: string): boolean | null {
   if (test.values !== undefined) return test.values.includes(value);
-  if (test.regex === undefined) return null;
-  const regex = regexes.get(test) ?? new Regex(test.regex);
-  regexes.set(test, regex);
-  return regex.test(value);
+  const { regex } = test;
+  return regex === undefined ? null : regexes.getOrInsertComputed(test, () => new Regex(regex)).test(value);
 }
 
 const begins = (text: string, start: string, ignoresCase = false): boolean =>
@@ -193,8 +191,7 @@ function withOpposite({ all, none }: Term): When[] {
     const { subject, regex, hasGroups } = test;
     if (regex === undefined || hasGroups === true || !all.some((other) => other !== test && other.subject === subject))
       continue;
-    if (!opposites.has(test)) opposites.set(test, complementOf(regex));
-    const opposite = opposites.get(test);
+    const opposite = opposites.getOrInsertComputed(test, () => complementOf(regex));
     if (typeof opposite !== 'string' || none.length >= CONDITION_ITEMS_MAX_COUNT) continue;
     const excluded = atom(subject, { [`${subject}Regex`]: opposite });
     return conditionsOf({ all: all.filter((other) => other !== test), none: [...none, [excluded]] });
