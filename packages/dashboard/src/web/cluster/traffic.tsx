@@ -1,9 +1,10 @@
 /** The topology of the cluster and the current traffic on its parts, for the map and the tables. */
 import type { ClusterCondition, CurrentTraffic, Topology, Usage } from '@flotilla/shared/api';
-import type { ComponentChildren } from 'preact';
 import { useMemo } from 'preact/hooks';
 import { LOCAL } from '../api/client.ts';
 import { type Polled, usePoll } from '../api/poll.ts';
+import { href } from '../shell/location.ts';
+import { amountColumn } from '../ui/amounts.tsx';
 import { figure, latency, percent } from '../ui/format.ts';
 import type { Column } from '../ui/table.tsx';
 import { backendKey } from './health.ts';
@@ -52,38 +53,36 @@ export function useConditions(): ReadonlyMap<string, ClusterCondition> {
   return useMemo(() => new Map(entries), [entries.map(([key, { reason }]) => `${key} ${reason}`).join()]);
 }
 
-/** Returns the columns for request rate, errors, latency and queue length. */
-export function usageColumns<Row>(usageOf: (row: Row) => Usage | undefined): Column<Row>[] {
-  const column = (
-    head: Pick<Column<Row>, 'id' | 'title' | 'help'>,
-    field: Exclude<keyof Usage, 'condition'>,
-    show: (value: number, usage: Usage) => ComponentChildren,
-  ): Column<Row> => ({
-    ...head,
-    numeric: true,
-    sortBy: (row) => usageOf(row)?.[field] ?? null,
-    cell: (row) => {
-      const usage = usageOf(row);
-      const value = usage?.[field] ?? null;
-      if (usage === undefined || value === null) return <span class="quiet">–</span>;
-      return value === 0 ? <span class="quiet">0</span> : show(value, usage);
-    },
-  });
+/**
+ * Returns the columns for request rate, errors, latency and queue length. If `failuresOf` is given, errors link to the
+ * failed requests with those filters.
+ */
+export function usageColumns<Row>(
+  usageOf: (row: Row) => Usage | undefined,
+  failuresOf: ((row: Row) => Record<string, string | undefined>) | null = null,
+): Column<Row>[] {
+  const field = (name: Exclude<keyof Usage, 'condition'>) => (row: Row) => usageOf(row)?.[name] ?? null;
+  const showErrors = (value: number, row: Row) => {
+    const errors = (
+      <span class="bad">
+        {figure(value)} <small>({percent(value / Math.max(usageOf(row)?.requests ?? 0, value))})</small>
+      </span>
+    );
+    if (failuresOf === null) return errors;
+    return (
+      <a class="bad" href={href('failures', failuresOf(row))} title="Show the failed requests">
+        {errors}
+      </a>
+    );
+  };
   return [
-    column({ id: 'rate', title: 'Requests/s', help: 'On all nodes together' }, 'requests', figure),
-    column(
-      { id: 'errors', title: 'Errors/s', help: 'Failed requests, and their share' },
-      'errors',
-      (value, { requests }) => (
-        <span class="bad">
-          {figure(value)} <small>({percent(value / Math.max(requests, value))})</small>
-        </span>
-      ),
-    ),
-    column({ id: 'p50', title: 'p50', help: 'Median latency' }, 'p50Ms', latency),
-    column({ id: 'p99', title: 'p99', help: '99th percentile of the latency' }, 'p99Ms', latency),
-    column({ id: 'queued', title: 'Queue', help: 'Requests that wait for a backend' }, 'queued', (value) => (
-      <span class="warn">{figure(value)}</span>
-    )),
+    amountColumn('rate', 'Requests/s', field('requests'), { help: 'On all nodes together' }),
+    amountColumn('errors', 'Errors/s', field('errors'), { help: 'Failed requests, and their share', show: showErrors }),
+    amountColumn('p50', 'p50', field('p50Ms'), { help: 'Median latency', show: latency }),
+    amountColumn('p99', 'p99', field('p99Ms'), { help: '99th percentile of the latency', show: latency }),
+    amountColumn('queued', 'Queue', field('queued'), {
+      help: 'Requests that wait for a backend',
+      show: (value) => <span class="warn">{figure(value)}</span>,
+    }),
   ];
 }

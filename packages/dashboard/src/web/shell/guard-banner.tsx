@@ -6,7 +6,7 @@ import { guardProgress, guardTitle, isActive } from '../cluster/guard-text.ts';
 import { dismissGuard, guards, shownRevisions, updateGuards } from '../cluster/guards.ts';
 import { useCluster, useMayConfigure } from '../cluster/state.ts';
 import { abbreviated, count } from '../ui/format.ts';
-import { Sign } from '../ui/labels.tsx';
+import { CloseButton, Sign } from '../ui/labels.tsx';
 import { perform } from '../ui/notifications.tsx';
 
 /** The limit for active guards, and that for results. */
@@ -61,11 +61,7 @@ function GuardBanner({ guard }: { guard: Guard }) {
         </small>
       </p>
       {isActive(guard) && mayDecide && <Actions guard={guard} />}
-      {!isActive(guard) && (
-        <button type="button" class="plain" aria-label="Dismiss" onClick={() => dismissGuard(revision)}>
-          ✕
-        </button>
-      )}
+      {!isActive(guard) && <CloseButton onClick={() => dismissGuard(revision)} />}
       {status !== 'watching' && evidence.length + kept.length + reopened.length > 0 && (
         <ul>
           {reopened.length > 0 && (

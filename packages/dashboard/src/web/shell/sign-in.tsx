@@ -3,30 +3,20 @@ import { useEffect, useRef } from 'preact/hooks';
 import { type ApiError, errorText } from '../api/client.ts';
 import { resetPolling } from '../api/poll.ts';
 import { setToken, token } from '../api/token.ts';
-import { Notice } from '../ui/page.tsx';
+import { Facts, Notice } from '../ui/page.tsx';
+
+const TOKEN_SOURCES = {
+  'Docker Compose': [<code>flotilla-dev</code>, ', unless you set ', <code>FLOTILLA_TOKEN</code>],
+  'flotilla init or join': <code>sudo cat /etc/flotilla/tokens</code>,
+  Helm: <code>{"kubectl -n flotilla get secret flotilla -o jsonpath='{.data.apiTokens}' | base64 -d"}</code>,
+  'Other installations': ['The node setting ', <code>apiTokens</code>, ' or ', <code>apiTokensFile</code>],
+};
 
 /** The text is the same for every cluster, because it is shown without authentication. */
 const TokenSources = () => (
   <section>
     <h2>Where to find the token</h2>
-    <dl>
-      <dt>Docker Compose</dt>
-      <dd>
-        <code>flotilla-dev</code>, unless you set <code>FLOTILLA_TOKEN</code>
-      </dd>
-      <dt>flotilla init or join</dt>
-      <dd>
-        <code>sudo cat /etc/flotilla/tokens</code>
-      </dd>
-      <dt>Helm</dt>
-      <dd>
-        <code>{"kubectl -n flotilla get secret flotilla -o jsonpath='{.data.apiTokens}' | base64 -d"}</code>
-      </dd>
-      <dt>Other installations</dt>
-      <dd>
-        The node setting <code>apiTokens</code> or <code>apiTokensFile</code>
-      </dd>
-    </dl>
+    <Facts facts={TOKEN_SOURCES} layout="" />
     <p class="hint">
       If an entry reads <code>admin:TOKEN</code> or <code>admin@cluster:TOKEN</code>, enter only the part after the
       colon.

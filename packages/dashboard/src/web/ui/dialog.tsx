@@ -2,6 +2,7 @@
 import { signal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { useId, useLayoutEffect, useRef } from 'preact/hooks';
+import { CloseButton } from './labels.tsx';
 
 interface DialogProps {
   readonly title: string;
@@ -37,9 +38,7 @@ export function Dialog({ title, wide = false, onClose, children }: DialogProps) 
       <div>
         <div class="dialog-header row">
           <h2 id={titleId}>{title}</h2>
-          <button type="button" class="plain" aria-label="Close" onClick={onClose}>
-            ✕
-          </button>
+          <CloseButton label="Close" onClick={onClose} />
         </div>
         {children}
       </div>

@@ -14,7 +14,9 @@ const DAY = new Intl.DateTimeFormat('en-GB', { day: 'numeric', month: 'short' })
 /** Formats a number with separators, and with decimals only below 10. */
 export const figure = (value: number): string => (Math.abs(value) < 10 ? SMALL : INTEGER).format(value);
 
-export const count = (value: number, singular: string, plural = `${singular}s`): string =>
+const pluralOf = (noun: string): string => (/(s|ch)$/.test(noun) ? `${noun}es` : `${noun}s`);
+
+export const count = (value: number, singular: string, plural = pluralOf(singular)): string =>
   `${figure(value)} ${value === 1 ? singular : plural}`;
 
 export const rate = (perSecond: number): string => `${figure(perSecond)}/s`;

@@ -40,3 +40,9 @@ export const Owner = ({ owner }: { owner: ResourceOwner | undefined }) => (
     {ownerName(owner)}
   </span>
 );
+
+export const CloseButton = ({ label = 'Dismiss', onClick }: { label?: string; onClick: () => void }) => (
+  <button type="button" class="plain" aria-label={label} onClick={onClick}>
+    ✕
+  </button>
+);

@@ -3,7 +3,7 @@ import { signal } from '@preact/signals';
 import { useEffect, useRef } from 'preact/hooks';
 import { ApiError, errorText } from '../api/client.ts';
 import { refreshAll } from '../api/poll.ts';
-import { Sign } from './labels.tsx';
+import { CloseButton, Sign } from './labels.tsx';
 
 const SUCCESS_SHOWN_MS = 30_000;
 const SLOW_AFTER_MS = 700;
@@ -68,12 +68,6 @@ export function clearError(): void {
   failure.value = null;
 }
 
-const DismissButton = ({ onClick }: { onClick: () => void }) => (
-  <button type="button" class="plain" aria-label="Dismiss" onClick={onClick}>
-    ✕
-  </button>
-);
-
 function SuccessMessage({ id, text, undo }: Success) {
   const element = useRef<HTMLDivElement>(null);
   const dismiss = () => {
@@ -98,7 +92,7 @@ function SuccessMessage({ id, text, undo }: Success) {
           Undo
         </button>
       )}
-      <DismissButton onClick={dismiss} />
+      <CloseButton onClick={dismiss} />
     </div>
   );
 }
@@ -119,7 +113,7 @@ function ErrorMessage({ error }: { error: unknown }) {
           </ul>
         )}
       </div>
-      <DismissButton onClick={clearError} />
+      <CloseButton onClick={clearError} />
     </div>
   );
 }

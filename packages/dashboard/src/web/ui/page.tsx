@@ -71,3 +71,10 @@ export function MissingNodes({ nodes = [] }: { nodes: readonly { id: string; err
     </p>
   );
 }
+
+/** A list of names and values. Entries whose value is false are left out. */
+export const Facts = ({ facts, layout = 'facts' }: { facts: Record<string, ComponentChildren>; layout?: string }) => (
+  <dl class={layout}>
+    {Object.entries(facts).map(([name, value]) => value !== false && [<dt>{name}</dt>, <dd>{value}</dd>])}
+  </dl>
+);

@@ -1,37 +1,23 @@
 /** Web storage that never throws. Browsers refuse access if site data is blocked, and writes if the quota is used up. */
 
-export interface SafeStorage {
-  get(key: string): string | null;
-  /** Null removes the key. Returns false if the browser did not store the value. */
-  set(key: string, value: string | null): boolean;
-  clear(): void;
-}
-
-function safe(storage: () => Storage): SafeStorage {
+function safe(storage: () => Storage) {
+  function attempt<T>(action: (available: Storage) => T, fallback: T): T {
+    try {
+      return action(storage());
+    } catch {
+      return fallback;
+    }
+  }
   return {
-    get(key) {
-      try {
-        return storage().getItem(key);
-      } catch {
-        return null;
-      }
-    },
-    set(key, value) {
-      try {
-        if (value === null) storage().removeItem(key);
-        else storage().setItem(key, value);
+    get: (key: string): string | null => attempt((available) => available.getItem(key), null),
+    /** Null removes the key. Returns false if the browser did not store the value. */
+    set: (key: string, value: string | null): boolean =>
+      attempt((available) => {
+        if (value === null) available.removeItem(key);
+        else available.setItem(key, value);
         return true;
-      } catch {
-        return false;
-      }
-    },
-    clear() {
-      try {
-        storage().clear();
-      } catch {
-        // Storage that cannot be accessed has no content.
-      }
-    },
+      }, false),
+    clear: (): void => attempt((available) => available.clear(), undefined),
   };
 }
 

@@ -20,7 +20,7 @@ export interface Column<Row> {
   readonly numeric?: boolean;
 }
 
-interface TableProps<Row> {
+export interface TableProps<Row> {
   /** The name of the table for screen readers. */
   readonly label: string;
   /** On narrow screens, the first column is the heading of each row. */
@@ -29,7 +29,6 @@ interface TableProps<Row> {
   readonly rows: readonly Row[];
   /** Must be unique. Rows have it as the attribute `data-key`. */
   readonly rowKey: (row: Row) => string;
-  readonly rowClass?: (row: Row) => string;
   /** The URL parameter for the order, such as `sort=-errors`. Each table of a page needs its own. */
   readonly sortParameter?: string;
   /** Describes the filters that selected the rows. If it changes, the table returns to its first page. */
@@ -122,7 +121,6 @@ export function Table<Row>({
   columns,
   rows,
   rowKey,
-  rowClass,
   sortParameter = 'sort',
   filter = '',
   pageRowsCount: size = PAGE_ROWS_COUNT,
@@ -157,7 +155,7 @@ export function Table<Row>({
           <Head {...sorting} />
           <tbody ref={body}>
             {shown.map((row) => (
-              <tr key={rowKey(row)} data-key={rowKey(row)} class={rowClass?.(row)}>
+              <tr key={rowKey(row)} data-key={rowKey(row)}>
                 {columns.map((column) => (
                   <td key={column.id} class={classOf(column)} data-title={column.title}>
                     <div>{column.cell(row)}</div>

@@ -3,13 +3,14 @@ import { useMemo } from 'preact/hooks';
 import { Swatch } from '../../cluster/colors.tsx';
 import { backendState, severityRank } from '../../cluster/health.ts';
 import { useRole } from '../../cluster/state.ts';
-import type { TrafficIndex } from '../../cluster/traffic.tsx';
+import { type TrafficIndex, usageColumns } from '../../cluster/traffic.tsx';
 import { href, setParameters } from '../../shell/location.ts';
-import { figure, percent } from '../../ui/format.ts';
+import { amountColumn } from '../../ui/amounts.tsx';
+import { percent } from '../../ui/format.ts';
 import { Badge, Owner } from '../../ui/labels.tsx';
 import type { Column } from '../../ui/table.tsx';
 import { StateField, WeightField } from './controls.tsx';
-import { Detail, linkedUsageColumns, MainTable } from './parts.tsx';
+import { Detail, FixedTable } from './parts.tsx';
 import { type BackendRow, healthReason, isAvailable, isFailing, type PoolRow, sharedQueues } from './rows.ts';
 
 const IDENTITY_COLUMNS: readonly Column<BackendRow>[] = [
@@ -69,7 +70,7 @@ function trafficColumns(traffic: TrafficIndex, isOperator: boolean): Column<Back
     const usage = traffic.backend(row.pool, row.id);
     return usage === undefined || sharedOf(row) === 0 ? usage : { ...usage, queued: usage.queued + sharedOf(row) };
   };
-  const columns = linkedUsageColumns(usageOf, isOperator ? ({ pool, name }) => ({ pool, backend: name }) : null);
+  const columns = usageColumns(usageOf, isOperator ? ({ pool, name }) => ({ pool, backend: name }) : null);
   return columns.map((column) => {
     if (column.id !== 'queued') return column;
     const cell = (row: BackendRow) => (
@@ -88,27 +89,17 @@ function loadColumns(traffic: TrafficIndex): Column<BackendRow>[] {
     if (total === 0 || isFailing(row) || row.state === 'maintenance') return null;
     return (traffic.backend(row.pool, row.id)?.requests ?? 0) / total;
   };
-  const openOf = ({ pool, id }: BackendRow): number => traffic.backend(pool, id)?.open ?? 0;
   return [
-    {
-      id: 'share',
-      title: 'Share',
+    amountColumn('share', 'Share', shareOf, {
       help: "Share of the pool's requests",
-      numeric: true,
-      sortBy: shareOf,
       cell: (row) => {
         const share = shareOf(row);
-        return <span class={share === null ? 'quiet' : ''}>{share === null ? '–' : percent(share)}</span>;
+        return share === null ? <span class="quiet">–</span> : percent(share);
       },
-    },
-    {
-      id: 'open',
-      title: 'Open',
+    }),
+    amountColumn('open', 'Open', ({ pool, id }) => traffic.backend(pool, id)?.open ?? 0, {
       help: 'Open requests and tunnels, on all nodes together',
-      numeric: true,
-      sortBy: openOf,
-      cell: (row) => <span class={openOf(row) === 0 ? 'quiet' : ''}>{figure(openOf(row))}</span>,
-    },
+    }),
   ];
 }
 
@@ -120,14 +111,7 @@ function settingColumns(pools: ReadonlyMap<string, PoolRow>, canChange: boolean)
   };
   const help = 'Applies to all nodes';
   return [
-    {
-      id: 'weight',
-      title: 'Weight',
-      help,
-      numeric: true,
-      sortBy: (row) => row.weight,
-      cell: cell(WeightField, 'weight'),
-    },
+    amountColumn('weight', 'Weight', (row) => row.weight, { help, cell: cell(WeightField, 'weight') }),
     { id: 'state', title: 'State', help, sortBy: (row) => row.state, cell: cell(StateField, 'state') },
   ];
 }
@@ -152,5 +136,5 @@ export function BackendTable({ rows, pools, traffic, filter }: Props) {
     ],
     [traffic, pools, isOperator],
   );
-  return <MainTable id="backends" label="Backends" columns={columns} rows={rows} rowKey={keyOf} filter={filter} />;
+  return <FixedTable id="backends" label="Backends" columns={columns} rows={rows} rowKey={keyOf} filter={filter} />;
 }

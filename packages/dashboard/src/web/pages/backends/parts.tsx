@@ -1,12 +1,12 @@
-/** Filters and cells that the pages for backends, routes and sessions share. */
-import type { ResourceOwner, Usage } from '@flotilla/shared/api';
+/** Filters and cells that the pages for backends, routes, sessions and events share. */
+import type { ResourceOwner } from '@flotilla/shared/api';
 import { useMemo } from 'preact/hooks';
-import { type TrafficIndex, usageColumns } from '../../cluster/traffic.tsx';
-import { href, parameter, setParameters } from '../../shell/location.ts';
+import type { TrafficIndex } from '../../cluster/traffic.tsx';
+import { parameter, setParameters } from '../../shell/location.ts';
 import { duration } from '../../ui/format.ts';
 import { Owner, ownerName } from '../../ui/labels.tsx';
 import { LoadState, MissingNodes } from '../../ui/page.tsx';
-import { type Column, Table } from '../../ui/table.tsx';
+import { type Column, Table, type TableProps } from '../../ui/table.tsx';
 
 /** The rows have two lines and many cells, and each keystroke in the search can replace all of them. */
 const MAIN_ROWS_COUNT = 50;
@@ -46,24 +46,15 @@ export function Filter({ name, label, all, choices }: FilterProps) {
   }, [name, label, all, choices, selected]);
 }
 
-interface MainTableProps<Row> {
-  readonly id: string;
-  readonly label: string;
-  readonly columns: readonly Column<Row>[];
-  readonly rows: readonly Row[];
-  readonly rowKey: (row: Row) => string;
-  readonly filter: string;
-}
-
-/** The long table of a page. It is rendered again only if its properties change, not with each status of the node. */
-export function MainTable<Row>({ id, label, columns, rows, rowKey, filter }: MainTableProps<Row>) {
+/** A table with fixed columns. It is rendered again only if its properties change, not with each status of the node. */
+export function FixedTable<Row>({ id, ...table }: TableProps<Row> & { readonly id: string }) {
   return useMemo(
     () => (
       <div id={id} class="backends-table bare-links">
-        <Table {...{ label, columns, rows, rowKey, filter }} pageRowsCount={MAIN_ROWS_COUNT} />
+        <Table pageRowsCount={MAIN_ROWS_COUNT} {...table} />
       </div>
     ),
-    [id, label, columns, rows, rowKey, filter],
+    [id, ...Object.values(table)],
   );
 }
 
@@ -89,25 +80,6 @@ export const OWNER_COLUMN: Column<{ readonly owner?: ResourceOwner | undefined }
     </>
   ),
 };
-
-/** Returns the usage columns. If `failuresOf` is given, errors link to the failed requests with those filters. */
-export function linkedUsageColumns<Row>(
-  usageOf: (row: Row) => Usage | undefined,
-  failuresOf: ((row: Row) => Record<string, string | undefined>) | null,
-): Column<Row>[] {
-  return usageColumns(usageOf).map((column) => {
-    if (column.id !== 'errors' || failuresOf === null) return column;
-    const cell = (row: Row) =>
-      (usageOf(row)?.errors ?? 0) === 0 ? (
-        column.cell(row)
-      ) : (
-        <a class="bad" href={href('failures', failuresOf(row))} title="Show the failed requests">
-          {column.cell(row)}
-        </a>
-      );
-    return { ...column, cell };
-  });
-}
 
 /** States what the traffic figures cover, or why they are missing. */
 export function TrafficNote({ traffic: { data, error } }: { traffic: TrafficIndex }) {

@@ -4,13 +4,13 @@ import { useMemo } from 'preact/hooks';
 import { LOCAL } from '../../api/client.ts';
 import { usePoll } from '../../api/poll.ts';
 import { useRole } from '../../cluster/state.ts';
-import type { TrafficIndex } from '../../cluster/traffic.tsx';
+import { type TrafficIndex, usageColumns } from '../../cluster/traffic.tsx';
 import { href } from '../../shell/location.ts';
 import { Badge } from '../../ui/labels.tsx';
 import { Notice } from '../../ui/page.tsx';
-import { type Column, Table } from '../../ui/table.tsx';
+import type { Column } from '../../ui/table.tsx';
 import { storesSessions } from '../sessions/affinity.ts';
-import { Detail, linkedUsageColumns, OWNER_COLUMN } from './parts.tsx';
+import { Detail, FixedTable, OWNER_COLUMN } from './parts.tsx';
 import { affectedText, type PoolRow, poolState, problemsFirst } from './rows.ts';
 
 /** Both responses list backends, so they can be large. */
@@ -70,10 +70,7 @@ export function PoolTable({ pools, traffic, filter }: TableProps) {
   const columns = useMemo(
     () => [
       ...poolColumns(discoveries),
-      ...linkedUsageColumns<PoolRow>(
-        ({ name }) => traffic.pool(name),
-        isOperator ? ({ name }) => ({ pool: name }) : null,
-      ),
+      ...usageColumns<PoolRow>(({ name }) => traffic.pool(name), isOperator ? ({ name }) => ({ pool: name }) : null),
     ],
     [discoveries, traffic, isOperator],
   );
@@ -82,17 +79,16 @@ export function PoolTable({ pools, traffic, filter }: TableProps) {
     [pools, discoveries],
   );
   return (
-    <div id="pools" class="backends-table bare-links">
-      <Table
-        label="Pools"
-        columns={columns}
-        rows={rows}
-        rowKey={({ name }) => name}
-        sortParameter="pools"
-        filter={filter}
-        pageRowsCount={POOL_ROWS_COUNT}
-      />
-    </div>
+    <FixedTable
+      id="pools"
+      label="Pools"
+      columns={columns}
+      rows={rows}
+      rowKey={({ name }) => name}
+      sortParameter="pools"
+      filter={filter}
+      pageRowsCount={POOL_ROWS_COUNT}
+    />
   );
 }
 

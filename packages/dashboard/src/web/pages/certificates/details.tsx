@@ -5,7 +5,7 @@ import { usePoll } from '../../api/poll.ts';
 import { Dialog } from '../../ui/dialog.tsx';
 import { count } from '../../ui/format.ts';
 import { ownerName } from '../../ui/labels.tsx';
-import { LoadState, Notice } from '../../ui/page.tsx';
+import { Facts, LoadState, Notice } from '../../ui/page.tsx';
 import { HostName, NextStep, renewalKind, StateBadge, Users, utcTime } from './cells.tsx';
 import { relativeTime, type Row } from './rows.ts';
 import { allNames } from './search.ts';
@@ -49,30 +49,22 @@ function Renewal({ certificate }: { certificate: CertificateStatus }) {
   );
 }
 
-const entryItem = ({ subject, issuer, validFrom, validTo, key, serialNumber, fingerprint }: ChainEntry) => (
-  <li>
-    <strong>{subject === '' ? 'No subject' : <bdi>{subject}</bdi>}</strong>
-    <dl class="facts">
-      <dt>Issuer</dt>
-      <dd>{issuer === subject ? 'Itself' : <bdi>{issuer}</bdi>}</dd>
-      <dt>Valid</dt>
-      <dd class={Date.parse(validTo) < Date.now() ? 'bad' : ''}>
-        {utcTime(validFrom)} to {utcTime(validTo)}
-        {Date.parse(validTo) < Date.now() && ' (expired)'}
-      </dd>
-      <dt>Key</dt>
-      <dd>{key}</dd>
-      <dt>Serial</dt>
-      <dd>
-        <code>{serialNumber}</code>
-      </dd>
-      <dt>SHA-256</dt>
-      <dd>
-        <code>{fingerprint}</code>
-      </dd>
-    </dl>
-  </li>
-);
+function entryItem({ subject, issuer, validFrom, validTo, key, serialNumber, fingerprint }: ChainEntry) {
+  const period = `${utcTime(validFrom)} to ${utcTime(validTo)}`;
+  const facts = {
+    Issuer: issuer === subject ? 'Itself' : <bdi>{issuer}</bdi>,
+    Valid: Date.parse(validTo) < Date.now() ? <span class="bad">{period} (expired)</span> : period,
+    Key: key,
+    Serial: <code>{serialNumber}</code>,
+    'SHA-256': <code>{fingerprint}</code>,
+  };
+  return (
+    <li>
+      <strong>{subject === '' ? 'No subject' : <bdi>{subject}</bdi>}</strong>
+      <Facts facts={facts} />
+    </li>
+  );
+}
 
 function Chain({ certificate: { name, kind } }: { certificate: CertificateStatus }) {
   const polled = usePoll('GET /v1/certificate-status/:name/chain', {
@@ -105,48 +97,23 @@ function Expires({ chain: { validTo, expiresFirst } }: { chain: NonNullable<Cert
 export function Details({ row: { certificate, state }, onClose }: { row: Row; onClose: () => void }) {
   const { name, kind, names, chain, owner, usedBy, acme } = certificate;
   const all = allNames(certificate);
+  const facts = {
+    State: <StateBadge state={state} />,
+    Expiry: chain === null ? '–' : <Expires chain={chain} />,
+    Renewal: <Renewal certificate={certificate} />,
+    'Note from the CA': acme?.explanationUrl !== undefined && (
+      <a href={acme.explanationUrl} target="_blank" rel="noreferrer">
+        About the renewal time
+      </a>
+    ),
+    Account: typeof acme?.account === 'string' && <bdi>{acme.account}</bdi>,
+    Source: [ownerName(owner), owner !== undefined && <bdi>: {owner.object}</bdi>],
+    'Used by': <Users users={usedBy} most={USERS_MAX_COUNT} />,
+  };
   return (
     <Dialog title={`${kind === 'authority' ? 'CA bundle' : 'Certificate'} ${name}`} onClose={onClose}>
       <Problems certificate={certificate} />
-      <dl class="facts">
-        <dt>State</dt>
-        <dd>
-          <StateBadge state={state} />
-        </dd>
-        <dt>Expiry</dt>
-        <dd>{chain === null ? '–' : <Expires chain={chain} />}</dd>
-        <dt>Renewal</dt>
-        <dd>
-          <Renewal certificate={certificate} />
-        </dd>
-        {acme?.explanationUrl !== undefined && (
-          <>
-            <dt>Note from the CA</dt>
-            <dd>
-              <a href={acme.explanationUrl} target="_blank" rel="noreferrer">
-                About the renewal time
-              </a>
-            </dd>
-          </>
-        )}
-        {typeof acme?.account === 'string' && (
-          <>
-            <dt>Account</dt>
-            <dd>
-              <bdi>{acme.account}</bdi>
-            </dd>
-          </>
-        )}
-        <dt>Source</dt>
-        <dd>
-          {ownerName(owner)}
-          {owner !== undefined && <bdi>: {owner.object}</bdi>}
-        </dd>
-        <dt>Used by</dt>
-        <dd>
-          <Users users={usedBy} most={USERS_MAX_COUNT} />
-        </dd>
-      </dl>
+      <Facts facts={facts} />
       {kind === 'certificate' && (
         <>
           <h3>{count(all.length, 'name')}</h3>

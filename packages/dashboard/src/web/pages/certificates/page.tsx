@@ -1,5 +1,4 @@
 /** The Certificates page: names, expiry and renewal of all certificates and CA bundles, most urgent first. */
-import type { CertificateStatus } from '@flotilla/shared/api';
 import { useMemo } from 'preact/hooks';
 import { LOCAL } from '../../api/client.ts';
 import { usePoll } from '../../api/poll.ts';
@@ -21,7 +20,7 @@ const SHOWN_USERS_COUNT = 2;
 /** States depend on the time, so they are computed again this often. */
 const STATE_REFRESH_MS = 10_000;
 
-function Title({ certificate: { name, kind, owner, chain } }: { certificate: CertificateStatus }) {
+function Title({ certificate: { name, kind, owner, chain } }: Row) {
   return (
     <>
       <button type="button" class="link" aria-haspopup="dialog" onClick={() => setParameters({ certificate: name })}>
@@ -56,7 +55,7 @@ function Names({ names }: { names: readonly string[] }) {
   );
 }
 
-function StateCell({ row: { state, certificate } }: { row: Row }) {
+function StateCell({ state, certificate }: Row) {
   const { chain, acme } = certificate;
   return (
     <>
@@ -83,7 +82,7 @@ function StateCell({ row: { state, certificate } }: { row: Row }) {
   );
 }
 
-const RenewalCell = ({ certificate }: { certificate: CertificateStatus }) => (
+const RenewalCell = ({ certificate }: Row) => (
   <>
     {renewalKind(certificate)}
     <small class="block">
@@ -99,19 +98,14 @@ const ACTIONS: Column<Row> = {
 };
 
 const columnsFor = (search: Search): Column<Row>[] => [
-  {
-    id: 'name',
-    title: 'Certificate',
-    cell: ({ certificate }) => <Title certificate={certificate} />,
-    sortBy: ({ certificate }) => certificate.name,
-  },
+  { id: 'name', title: 'Certificate', cell: Title, sortBy: ({ certificate }) => certificate.name },
   {
     id: 'names',
     title: 'Names',
     cell: ({ certificate }) => <Names names={search.order(allNames(certificate))} />,
     sortBy: ({ certificate }) => certificate.names[0] ?? null,
   },
-  { id: 'state', title: 'State', cell: (row) => <StateCell row={row} />, sortBy: ({ rank }) => rank },
+  { id: 'state', title: 'State', cell: StateCell, sortBy: ({ rank }) => rank },
   {
     id: 'expiry',
     title: 'Expiry',
@@ -119,12 +113,7 @@ const columnsFor = (search: Search): Column<Row>[] => [
     cell: ({ certificate: { chain } }) => chain !== null && <Expiry iso={chain.validTo} />,
     sortBy: ({ endMs }) => endMs,
   },
-  {
-    id: 'renewal',
-    title: 'Renewal',
-    cell: ({ certificate }) => <RenewalCell certificate={certificate} />,
-    sortBy: ({ certificate }) => renewalKind(certificate),
-  },
+  { id: 'renewal', title: 'Renewal', cell: RenewalCell, sortBy: ({ certificate }) => renewalKind(certificate) },
   {
     id: 'users',
     title: 'Used by',

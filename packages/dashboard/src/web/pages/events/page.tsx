@@ -7,6 +7,7 @@ import { withBackendNames } from '../../cluster/backend-names.ts';
 import { href, parameter, setParameters } from '../../shell/location.ts';
 import { count, figure } from '../../ui/format.ts';
 import { Empty, LoadState, matcher, PageHeader, SearchField } from '../../ui/page.tsx';
+import { Filter } from '../backends/parts.tsx';
 import { RowList } from './event-list.tsx';
 import { eventRows } from './rows.ts';
 
@@ -19,24 +20,24 @@ const JOURNAL_EVERY_MS = 10_000;
 
 interface Group {
   /** The value of the parameter `show` in the URL. */
-  readonly id: string;
+  readonly value: string;
   readonly title: string;
   readonly kinds: readonly ClusterEvent['kind'][];
 }
 
 const GROUPS: readonly Group[] = [
-  { id: 'problems', title: 'Problems', kinds: [] },
-  { id: 'nodes', title: 'Nodes and leaders', kinds: ['node', 'leader', 'quorum', 'drain'] },
-  { id: 'backends', title: 'Backends', kinds: ['backend', 'discovery'] },
-  { id: 'config', title: 'Configuration', kinds: ['config'] },
+  { value: 'problems', title: 'Problems', kinds: [] },
+  { value: 'nodes', title: 'Nodes and leaders', kinds: ['node', 'leader', 'quorum', 'drain'] },
+  { value: 'backends', title: 'Backends', kinds: ['backend', 'discovery'] },
+  { value: 'config', title: 'Configuration', kinds: ['config'] },
   // The API also reports certificates, providers and join tokens with the kind `steering`.
-  { id: 'other', title: 'Addresses, sessions and other', kinds: ['steering', 'session'] },
+  { value: 'other', title: 'Addresses, sessions and other', kinds: ['steering', 'session'] },
 ];
 
 export function EventsPage() {
-  const group = GROUPS.find(({ id }) => id === parameter('show'));
+  const group = GROUPS.find(({ value }) => value === parameter('show'));
   const search = parameter('q');
-  const hasOnlyProblems = group?.id === 'problems';
+  const hasOnlyProblems = group?.value === 'problems';
   const log = usePoll('GET /v1/events', {
     query: { ...LOCAL, limit: EVENTS_MAX_COUNT, kind: group?.kinds },
     enabled: !hasOnlyProblems,
@@ -63,16 +64,7 @@ export function EventsPage() {
     <>
       <PageHeader title="Events">
         <SearchField label="Search events" />
-        <select
-          aria-label="Filter events"
-          value={group?.id ?? ''}
-          onChange={({ currentTarget }) => setParameters({ show: currentTarget.value })}
-        >
-          <option value="">Everything</option>
-          {GROUPS.map(({ id, title }) => (
-            <option value={id}>{title}</option>
-          ))}
-        </select>
+        <Filter name="show" label="Filter events" all="Everything" choices={GROUPS} />
         <span class="quiet num">{events !== undefined && count(events.length, 'event')}</span>
       </PageHeader>
       <LoadState data={data} error={error ?? journal.error} />

@@ -189,7 +189,7 @@ export function FailuresPage() {
           )}
           {rows.length === limit && (
             <p class="hint">
-              These are the newest {count(limit, 'match', 'matches')}. Searches and filters also cover older requests.{' '}
+              These are the newest {count(limit, 'match')}. Searches and filters also cover older requests.{' '}
               {limit < SHOWN_MAX_COUNT && (
                 <button type="button" class="link" onClick={loadOlder}>
                   Show up to {figure(SHOWN_MAX_COUNT)}

@@ -1,6 +1,7 @@
 /** The columns of the two tables on the Rate limits page. */
 import type { RateLimitStatus } from '@flotilla/shared/api';
 import { href } from '../../shell/location.ts';
+import { amountColumn } from '../../ui/amounts.tsx';
 import { duration, figure } from '../../ui/format.ts';
 import { Badge } from '../../ui/labels.tsx';
 import type { Column } from '../../ui/table.tsx';
@@ -79,11 +80,6 @@ export function keyColumns(historyMs: number): Column<KeyRow>[] {
   ];
 }
 
-function Amount({ value, tone = '' }: { value: number | null; tone?: string }) {
-  if (value === null) return <span class="quiet">–</span>;
-  return <span class={value === 0 ? 'quiet' : tone}>{figure(value)}</span>;
-}
-
 function budgetOwner(limit: RateLimitStatus): string {
   if (limit.key === 'route') return 'All clients together';
   const header = headerOf(limit);
@@ -106,29 +102,15 @@ export function limitColumns(historyMs: number): Column<RateLimitStatus>[] {
       cell: ({ mode }) => (mode === 'count' ? 'Only counts' : 'Rejects'),
       sortBy: ({ mode }) => mode,
     },
-    {
-      id: 'admitted',
-      title: 'Admitted/s',
+    amountColumn('admitted', 'Admitted/s', ({ admittedRate }) => admittedRate, {
       help: 'Requests per second within the limit, on all nodes',
-      numeric: true,
-      cell: ({ admittedRate }) => <Amount value={admittedRate} />,
-      sortBy: ({ admittedRate }) => admittedRate,
-    },
-    {
-      id: 'exceeded',
-      title: 'Exceeded/s',
+    }),
+    amountColumn('exceeded', 'Exceeded/s', ({ exceededRate }) => exceededRate, {
       help: 'Requests or connections per second over the limit, on all nodes',
-      numeric: true,
-      cell: ({ exceededRate, mode }) => <Amount value={exceededRate} tone={mode === 'count' ? 'warn' : 'bad'} />,
-      sortBy: ({ exceededRate }) => exceededRate,
-    },
-    {
-      id: 'count',
-      title: `Times in ${duration(historyMs)}`,
+      show: (value, { mode }) => <span class={mode === 'count' ? 'warn' : 'bad'}>{figure(value)}</span>,
+    }),
+    amountColumn('count', `Times in ${duration(historyMs)}`, ({ exceededCount }) => exceededCount, {
       help: 'How often the limit was exceeded',
-      numeric: true,
-      cell: ({ exceededCount }) => <Amount value={exceededCount} />,
-      sortBy: ({ exceededCount }) => exceededCount,
-    },
+    }),
   ];
 }

@@ -54,13 +54,6 @@ export interface Boxes {
 type Placement = Partial<Pick<Box, 'parent' | 'depth'>>;
 
 const itemOf = (part: Part): Item => ({ id: part.id, parts: [part] });
-const NOUNS: Readonly<Record<Kind, readonly [string, string]>> = {
-  address: ['address', 'addresses'],
-  listener: ['listener', 'listeners'],
-  route: ['route', 'routes'],
-  pool: ['pool', 'pools'],
-  backend: ['backend', 'backends'],
-};
 
 /** Returns the filters on the path of a route. Those of the listener are left out if the path ends at the route. */
 export function filtersOf({ subject }: Part): readonly string[] {
@@ -170,8 +163,7 @@ class Builder implements Boxes {
     const [first] = parts;
     if (first === undefined) return [];
     const column = first.subject.kind;
-    const [singular, plural] = NOUNS[column];
-    const title = count(parts.length, `${prefix}${singular}`, `${prefix}${plural}`);
+    const title = count(parts.length, `${prefix}${column}`);
     const note = column === 'pool' && first.inputs.length === 0 ? 'no route' : '';
     const reading = summarize(parts, this.#options.read);
     return [this.#add({ ...fields, column, type: 'more', parts, title, note, reading })];

@@ -3,6 +3,7 @@ import { hasRole, useCluster } from '../../cluster/state.ts';
 import { href, setParameters } from '../../shell/location.ts';
 import { Dialog } from '../../ui/dialog.tsx';
 import { Badge } from '../../ui/labels.tsx';
+import { Facts } from '../../ui/page.tsx';
 import { ActionButton, ACTIONS } from './actions.tsx';
 import { type ClusterView, logText, type NodeRow } from './node-text.ts';
 import { type ActionName, obstacle, serviceAction } from './rules.ts';
@@ -30,11 +31,11 @@ export function NodeDialog({ row, view }: { row: NodeRow; view: ClusterView }) {
     Version: `${member.version} (feature level ${member.featureLevel})`,
     API: member.api,
     // Nodes with an external log do not use their Raft addresses.
-    ...(view.status.store === null ? { Raft: member.raft } : {}),
+    Raft: view.status.store === null && member.raft,
   };
   return (
     <Dialog title={`Node ${member.id}`} onClose={() => setParameters({ node: '' })}>
-      <dl class="facts">{Object.entries(facts).flatMap(([name, value]) => [<dt>{name}</dt>, <dd>{value}</dd>])}</dl>
+      <Facts facts={facts} />
       <p class="bar nodes-links">
         <a href={href('', { node: member.id })}>Charts</a>
         <a href={href('events', { q: member.id })}>Events</a>

@@ -35,7 +35,7 @@ function progressText(drain: DrainStatus, nowMs: number): string {
   const left = (ms: number) => duration(Math.min(ms, since + ms - nowMs));
   const open = connections === null ? [] : [`${count(connections, 'connection')} left`];
   if (phase === 'draining') return `${open[0] ?? 'Connections are finishing'}; deadline in ${left(deadlineMs)}.`;
-  const moving = addresses.length === 0 ? [] : [`${count(addresses.length, 'address', 'addresses')} to move`];
+  const moving = addresses.length === 0 ? [] : [`${count(addresses.length, 'address')} to move`];
   return `Moving clients to other nodes: ${[left(propagationMs), ...moving, ...open].join(', ')}.`;
 }
 

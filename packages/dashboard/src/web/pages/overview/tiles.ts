@@ -1,9 +1,8 @@
 /** The key figures of the overview. They come from the same state as the banner, and never contradict it. */
 import type { BackendHealth, MemberStatus, NodeStatus } from '@flotilla/shared/api';
-import { isDown, nodeState, orderNodes } from '../../cluster/health.ts';
+import { isDown, nodeState, orderNodes, type State } from '../../cluster/health.ts';
 import { isUnconfigured } from '../../cluster/summary.ts';
 import { count, figure } from '../../ui/format.ts';
-import type { Tone } from '../../ui/labels.tsx';
 
 export interface Facts {
   readonly status: Pick<NodeStatus, 'quorum' | 'leader' | 'term' | 'revision'> & {
@@ -22,10 +21,8 @@ export interface Tile {
   readonly tone: 'warn' | 'bad' | null;
 }
 
-export interface NodeCard {
+export interface NodeCard extends State {
   readonly id: string;
-  readonly tone: Tone;
-  readonly word: string;
   readonly isLeader: boolean;
   readonly detail: string;
 }
@@ -52,7 +49,7 @@ function nodesTile(facts: Facts): Tile {
   return {
     title: `Nodes ${word}`,
     value: `${ready} of ${serving.length}`,
-    detail: witnesses === 0 ? detail : `and ${count(witnesses, 'witness', 'witnesses')}; ${detail}`,
+    detail: witnesses === 0 ? detail : `and ${count(witnesses, 'witness')}; ${detail}`,
     link,
     tone: shareTone(ready, serving.length),
   };

@@ -5,8 +5,8 @@ import { type TrafficIndex, usageColumns } from '../../cluster/traffic.tsx';
 import { href } from '../../shell/location.ts';
 import { abbreviated, count } from '../../ui/format.ts';
 import { Sign } from '../../ui/labels.tsx';
-import { type Column, Table } from '../../ui/table.tsx';
-import { Detail, OWNER_COLUMN } from '../backends/parts.tsx';
+import type { Column } from '../../ui/table.tsx';
+import { Detail, FixedTable, OWNER_COLUMN } from '../backends/parts.tsx';
 import { problemsFirst } from '../backends/rows.ts';
 import { FILTERS_COLUMN } from './route-table.tsx';
 import { bindErrors } from './rows.ts';
@@ -62,16 +62,15 @@ export function ListenerTable({ listeners, traffic, filter }: Props) {
     ...usageColumns<TopologyListener>(({ name }) => traffic.listener(name)),
   ];
   return (
-    <div id="listeners" class="backends-table bare-links">
-      <Table
-        label="Listeners"
-        columns={columns}
-        rows={problemsFirst(listeners, ({ name }) => errors.has(name))}
-        rowKey={({ name }) => name}
-        sortParameter="listeners"
-        filter={filter}
-        pageRowsCount={LISTENER_ROWS_COUNT}
-      />
-    </div>
+    <FixedTable
+      id="listeners"
+      label="Listeners"
+      columns={columns}
+      rows={problemsFirst(listeners, ({ name }) => errors.has(name))}
+      rowKey={({ name }) => name}
+      sortParameter="listeners"
+      filter={filter}
+      pageRowsCount={LISTENER_ROWS_COUNT}
+    />
   );
 }

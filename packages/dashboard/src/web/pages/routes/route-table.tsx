@@ -2,12 +2,12 @@
 import { useMemo } from 'preact/hooks';
 import { ALL_REQUESTS, responseText } from '../../cluster/route-text.ts';
 import { useRole } from '../../cluster/state.ts';
-import type { TrafficIndex } from '../../cluster/traffic.tsx';
+import { type TrafficIndex, usageColumns } from '../../cluster/traffic.tsx';
 import { href } from '../../shell/location.ts';
 import { figure } from '../../ui/format.ts';
 import { Sign } from '../../ui/labels.tsx';
 import type { Column } from '../../ui/table.tsx';
-import { Detail, linkedUsageColumns, MainTable, OWNER_COLUMN } from '../backends/parts.tsx';
+import { Detail, FixedTable, OWNER_COLUMN } from '../backends/parts.tsx';
 import { type PoolRow, poolState } from '../backends/rows.ts';
 import { failureFilters, type RouteRow, targetText } from './rows.ts';
 
@@ -98,12 +98,12 @@ export function RouteTable({ rows, pools, traffic, filter }: Props) {
       FILTERS_COLUMN,
       { id: 'target', title: 'Target', sortBy: targetText, cell: (row) => targetCell(row, pools) },
       OWNER_COLUMN,
-      ...linkedUsageColumns<RouteRow>(
+      ...usageColumns<RouteRow>(
         ({ listener, key }) => traffic.route(listener, key),
         isOperator ? failureFilters : null,
       ),
     ],
     [pools, traffic, isOperator],
   );
-  return <MainTable id="routes" label="Routes" columns={columns} rows={rows} rowKey={keyOf} filter={filter} />;
+  return <FixedTable id="routes" label="Routes" columns={columns} rows={rows} rowKey={keyOf} filter={filter} />;
 }
