@@ -3,7 +3,7 @@
  * @dependsOn configuration, health, locks, overload, sites, steering, traffic
  */
 import { HARM_KINDS } from '@flotilla/shared/schema';
-import { type Family, sample } from '../../metrics/exposition.ts';
+import { type Family, family, type Labels, type Sample } from '../../metrics/exposition.ts';
 import { gauge } from '../../metrics/node-families.ts';
 import type { Feature } from '../../node/feature.ts';
 import { whileConfigured } from '../../node/while-configured.ts';
@@ -54,27 +54,20 @@ export const guards: Feature = (node) => {
 };
 
 function families(state: ReadonlyState | undefined): Family[] {
-  const total = 'flotilla_guards_total';
-  const reopened = 'flotilla_guards_reopened_total';
+  const total = (labels: Labels, key: string): Sample[] => (state ? [[labels, state.guardTotals.get(key) ?? 0]] : []);
   return [
-    {
-      name: reopened,
-      type: 'counter',
-      help: 'Undos that have reverted a secret, a client CA or an access rule.',
-      lines: state === undefined ? [] : [sample(reopened, {}, state.guardTotals.get('reopened') ?? 0)],
-    },
-    gauge(
-      'guards_active',
-      'Changes that are being watched or wait for a confirmation.',
-      state?.guardedChanges.size ?? null,
+    family(
+      'counter',
+      'flotilla_guards_reopened_total',
+      'Undos that have reverted a secret, a client CA or an access rule.',
+      total({}, 'reopened'),
     ),
-    {
-      name: total,
-      type: 'counter',
-      help: 'Guards of the cluster that have ended, by result and by the cause of an undo.',
-      lines: (state === undefined ? [] : OUTCOMES).map(([status, cause]) =>
-        sample(total, { status, cause }, state?.guardTotals.get(`${status}/${cause}`) ?? 0),
-      ),
-    },
+    gauge('guards_active', 'Changes that are being watched or wait for a confirmation.', state?.guardedChanges.size),
+    family(
+      'counter',
+      'flotilla_guards_total',
+      'Guards of the cluster that have ended, by result and by the cause of an undo.',
+      OUTCOMES.flatMap(([status, cause]) => total({ status, cause }, `${status}/${cause}`)),
+    ),
   ];
 }

@@ -10,7 +10,7 @@ import {
   isObject,
   poolFallback,
 } from '@flotilla/shared';
-import { type Family, sample } from '../../metrics/exposition.ts';
+import { type Family, family } from '../../metrics/exposition.ts';
 import { backendKey, type ReadonlyState } from '../../state-machine/index.ts';
 import { backendIds } from '../configuration/state/index.ts';
 import { backendFacts } from '../health/state/index.ts';
@@ -63,23 +63,20 @@ export function isAffectedList(list: unknown = []): boolean {
 }
 
 export function affectedFamilies(affected: readonly AffectedBackend[]): Family[] {
-  const [avoidedName, limitName] = ['flotilla_backend_avoided', 'flotilla_backend_overload_limit'];
   return [
-    {
-      name: avoidedName,
-      type: 'gauge',
-      help: '1 while this node sends a backend only trial requests, because it serves worse than its peers.',
-      lines: affected.flatMap(({ pool, backend, avoided }) =>
-        avoided === null ? [] : sample(avoidedName, { pool, backend, reason: avoided }, 1),
+    family(
+      'gauge',
+      'flotilla_backend_avoided',
+      '1 while this node sends a backend only trial requests, because it serves worse than its peers.',
+      affected.flatMap(({ pool, backend, avoided }) =>
+        avoided === null ? [] : [[{ pool, backend, reason: avoided }, 1]],
       ),
-    },
-    {
-      name: limitName,
-      type: 'gauge',
-      help: 'While a backend has no free worker: the number of pending requests above which this node queues.',
-      lines: affected.flatMap(({ pool, backend, limit }) =>
-        limit === null ? [] : sample(limitName, { pool, backend }, limit),
-      ),
-    },
+    ),
+    family(
+      'gauge',
+      'flotilla_backend_overload_limit',
+      'While a backend has no free worker: the number of pending requests above which this node queues.',
+      affected.flatMap(({ pool, backend, limit }) => (limit === null ? [] : [[{ pool, backend }, limit]])),
+    ),
   ];
 }

@@ -6,7 +6,7 @@
 import { type Problem, PROBLEM_CODES } from '@flotilla/shared';
 import { callerOf, NoQuery } from '../../api/exchange.ts';
 import { addRoute } from '../../api/route.ts';
-import { type Family, sample } from '../../metrics/exposition.ts';
+import { type Family, family, type Labels } from '../../metrics/exposition.ts';
 import type { Feature } from '../../node/feature.ts';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import { DEFAULTS } from './defaults.ts';
@@ -74,13 +74,12 @@ export const problems: Feature = (node) => {
 
 /** Each code always has a series with its usual severity, so that a dashboard can tell zero from no data. */
 function problemFamily(items: readonly Problem[]): Family {
-  const name = 'flotilla_problems';
-  const counts = new Map(PROBLEM_CODES.map((code) => [`${code} ${DEFAULTS[code].severity}`, 0]));
-  for (const { code, severity } of items)
-    counts.set(`${code} ${severity}`, (counts.get(`${code} ${severity}`) ?? 0) + 1);
-  const lines = Array.from(counts, ([key, count]) => {
-    const [code = '', severity = ''] = key.split(' ');
-    return sample(name, { code, severity }, count);
-  });
-  return { name, type: 'gauge', help: 'Current problems of the whole cluster, as this node knows them.', lines };
+  const counts = new Map<string, [Labels, number]>();
+  const seriesOf = (code: string, severity: string) =>
+    counts.getOrInsert(`${code} ${severity}`, [{ code, severity }, 0]);
+  for (const code of PROBLEM_CODES) seriesOf(code, DEFAULTS[code].severity);
+  for (const { code, severity } of items) seriesOf(code, severity)[1]++;
+  return family('gauge', 'flotilla_problems', 'Current problems of the whole cluster, as this node knows them.', [
+    ...counts.values(),
+  ]);
 }

@@ -1,6 +1,6 @@
 /** The Prometheus series of named routes. */
 import { ROUTE_COUNT, ROUTE_COUNTS_LENGTH, type RouteCounts, type StoredListener } from '@flotilla/shared';
-import { type Family, histogramLines, sample } from '../../metrics/exposition.ts';
+import { type Family, family, histogramLines } from '../../metrics/exposition.ts';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 
 /** Each name has 21 series. The routes of further names are counted together. */
@@ -44,18 +44,15 @@ export class RouteMetrics {
 
   families(): Family[] {
     const all = [...new Set(this.#current().values())];
-    const counter = (name: string, positions: readonly number[], help: string): Family => ({
-      name,
-      help,
-      type: 'counter',
-      lines: all.map(({ labels, counts }) =>
-        sample(
-          name,
-          labels,
-          positions.reduce((sum, at) => sum + (counts[at] ?? 0), 0),
-        ),
-      ),
-    });
+    const counter = (name: string, positions: readonly number[], help: string): Family => {
+      const sumOf = (counts: Float64Array): number => positions.reduce((sum, at) => sum + (counts[at] ?? 0), 0);
+      return family(
+        'counter',
+        name,
+        help,
+        all.map(({ labels, counts }) => [labels, sumOf(counts)]),
+      );
+    };
     const name = 'flotilla_route_request_duration_seconds';
     const lines = all.flatMap(({ labels, counts }) =>
       histogramLines(
