@@ -8,7 +8,6 @@ export const QUOTA_LEASE_MS = 1_000;
 export const SHARES_BYTES = 64;
 
 const MEMBERS = 0;
-const RANK = 1;
 const GROUP = 2;
 const WEIGHT = 3;
 const LEASE_END = 4;
@@ -72,10 +71,9 @@ export class QuotaShares {
     return this.hasHistory || this.membersCount === 1 ? Infinity : nowMs - (this.#fields[STARTED] as number);
   }
 
-  setMembers(count: number, rank: number, nowMs: number): void {
+  setMembers(count: number, nowMs: number): void {
     if (this.#fields[MEMBERS] === 0) this.#fields[STARTED] = nowMs;
     this.#fields[MEMBERS] = count;
-    this.#fields[RANK] = rank;
   }
 
   /** Sets how many of the members outside the group hold no share. `cost` leaves them out. */

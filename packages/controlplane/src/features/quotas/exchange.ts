@@ -72,7 +72,7 @@ export class Exchange implements Protocol {
       this.#weights.forget(id);
     }
     for (const id of members) if (id !== self && !this.#peers.has(id)) this.#peers.set(id, new Peer());
-    quotas.shares.setMembers(members.length, members.indexOf(self), nowMs);
+    quotas.shares.setMembers(members.length, nowMs);
   }
 
   /** The nodes that pool their shares, including this one. */

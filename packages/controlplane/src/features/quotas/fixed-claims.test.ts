@@ -9,7 +9,7 @@ it.each([
   [3, false],
 ])('reports a higher demand than a busy older node at a limit of %i on three nodes: %s', (limit, isHigher) => {
   const quotas = openQuotas(allocateQuotas(64));
-  quotas.shares.setMembers(3, 0, 0);
+  quotas.shares.setMembers(3, 0);
   quotas.connections.set(0, 'limit', limit);
   quotas.connections.set(0, 'share', 1);
   const claims = new FixedClaims();

@@ -142,7 +142,7 @@ class QuotaService {
     const ids = [...new Set([nodeId, ...members])].sort();
     this.#liveRatio = 1 - lost.length / Math.max(1, holders.length);
     // This is kept current even without limits, because the proxy threads may get a new limit first.
-    this.#quotas.shares.setMembers(ids.length, ids.indexOf(nodeId), nowMs());
+    this.#quotas.shares.setMembers(ids.length, nowMs());
     // Older versions expect reports even if there are only connection limits.
     const needsReports = clusterLevel(state) < LEVEL_OF.limitTakeover ? !this.#limits.isEmpty : this.#limits.hasRates;
     this.#isAlone = !needsReports || ids.length === 1;

@@ -78,8 +78,7 @@ export class HubExchange implements Protocol {
 
   setMembers(nodes: LimitHolders, nowMs: number): void {
     const { members } = nodes;
-    const { self, quotas } = this.#options;
-    const { shares } = quotas;
+    const { shares } = this.#options.quotas;
     this.#vacancies.setHolders(nodes, nowMs);
     if (members.join() === this.#members.join()) return;
     if (this.#members.length === 0) {
@@ -88,7 +87,7 @@ export class HubExchange implements Protocol {
       this.#granted = { groupCount: shares.groupCount(nowMs), weight, untilMs, isInherited: true };
     }
     this.#members = members;
-    shares.setMembers(members.length, members.indexOf(self), nowMs);
+    shares.setMembers(members.length, nowMs);
     if (this.#upstream instanceof Hub) this.#upstream.setMembers(members);
     else if (!members.includes(this.#upstream.to)) this.#becomeHub();
   }
