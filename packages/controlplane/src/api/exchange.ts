@@ -11,7 +11,9 @@ import { changedListeners, listenersBefore, openedPorts, portErrorDetails } from
 import type { CommandOk } from '../state-machine/index.ts';
 import type { ApiContext } from './context.ts';
 import { etag, parseIfMatch, revisionMismatch } from './revision.ts';
-import type { Serialized } from './route.ts';
+
+/** JSON text of a `T`, for handlers that serialize their own response. */
+export type Serialized<T> = string & { readonly serialized?: T };
 
 export const NoQuery = closed({});
 export const ReadQuery = closed({

@@ -86,7 +86,7 @@ it('documents every header that the code of a route reads or sets', () => {
   );
   const used = files
     .map((file) => readFileSync(join(source, file), 'utf8'))
-    .filter((text) => /from 'fastify'|addRoute/.test(text))
+    .filter((text) => /from 'fastify'|routeGroup/.test(text))
     .flatMap((text) => text.match(/(?<=headers\['|\.header\(')[\w-]+/g) ?? []);
   expect(used).toContain('idempotency-key');
   const documented = operations.flatMap((one) => [

@@ -7,7 +7,7 @@ import Type from 'typebox';
 import { captureBackup } from '../../state-machine/index.ts';
 import type { ApiContext } from '../context.ts';
 import { fresh, ReadQuery } from '../exchange.ts';
-import { addRoute } from '../route.ts';
+import { routeGroup } from '../route.ts';
 
 const BackupQuery = closed({
   ...ReadQuery.properties,
@@ -22,14 +22,10 @@ const BackupQuery = closed({
 export function backupRoutes(app: FastifyInstance, context: ApiContext): void {
   // Only one backup runs at a time, because each is held in memory.
   let backingUp = false;
-  addRoute(
-    app,
-    'GET /v1/backup',
-    {
-      config: { role: 'admin' },
-      schema: { tags: ['cluster'], summary: 'Create a backup', querystring: BackupQuery },
-    },
-    async (request, reply) => {
+  routeGroup(app, context, 'cluster').add('GET /v1/backup', {
+    summary: 'Create a backup',
+    querystring: BackupQuery,
+    async handle(request, reply) {
       const host = await fresh(context, request, reply);
       const secrets = (request.query as { secrets?: boolean }).secrets === true;
       if (backingUp) throw new FlotillaError('TOO_MANY', 'this node is already creating a backup');
@@ -41,7 +37,7 @@ export function backupRoutes(app: FastifyInstance, context: ApiContext): void {
         backingUp = false;
       }
     },
-  );
+  });
 }
 
 /**

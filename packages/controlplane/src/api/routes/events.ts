@@ -10,9 +10,9 @@ import { WATCH_BACKLOG_MAX_BYTES, WATCH_HEARTBEAT_MS } from '../../limits.ts';
 import { auditTarget } from '../../secrets/session-names.ts';
 import { type EventKind } from '../../views/events.ts';
 import type { ApiContext } from '../context.ts';
-import { fresh, list, watchedList } from '../exchange.ts';
+import { list, watchedList } from '../exchange.ts';
 import { filterRows, JOURNAL_PARAMETERS, type JournalQuery } from '../journal-query.ts';
-import { addRoute } from '../route.ts';
+import { routeGroup } from '../route.ts';
 
 const AuditQuery = closed(JOURNAL_PARAMETERS);
 const kind = oneOf(EVENT_KINDS, 'Only events of this kind.');
@@ -31,12 +31,11 @@ const WatchQuery = closed({
 const tags = ['observation'];
 
 export function eventRoutes(app: FastifyInstance, context: ApiContext): void {
-  addRoute(
-    app,
-    'GET /v1/audit',
-    { config: { role: 'viewer' }, schema: { tags, summary: 'Audit trail, newest first', querystring: AuditQuery } },
-    async (request, reply) => {
-      const host = await fresh(context, request, reply);
+  const routes = routeGroup(app, context, 'observation');
+  routes.read('GET /v1/audit', {
+    summary: 'Audit trail, newest first',
+    querystring: AuditQuery,
+    handle(host, request) {
       const rows = readAudit(host.state);
       const shown = filterRows(rows, request.query as JournalQuery).map((row) => ({
         ...row,
@@ -44,27 +43,18 @@ export function eventRoutes(app: FastifyInstance, context: ApiContext): void {
       }));
       return list(host, request, shown);
     },
-  );
-  addRoute(
-    app,
-    'GET /v1/events',
-    {
-      config: { role: 'viewer' },
-      schema: {
-        tags,
-        summary:
-          'List events, newest first: audit entries, backend and node health changes, and new leaders. `author` is empty for events that no caller caused',
-        querystring: EventsQuery,
-      },
-    },
-    async (request, reply) => {
-      const { state } = await fresh(context, request, reply);
+  });
+  routes.read('GET /v1/events', {
+    summary:
+      'List events, newest first: audit entries, backend and node health changes, and new leaders. `author` is empty for events that no caller caused',
+    querystring: EventsQuery,
+    handle({ state }, request, reply) {
       const query = request.query as JournalQuery & { readonly kind?: EventKind | readonly EventKind[] };
       const kinds = query.kind === undefined ? EVENT_KINDS : [query.kind].flat();
       const rows = context.events.read(state).filter((row) => kinds.includes(row.kind));
       return watchedList(context.host(), { request, reply }, filterRows(rows, query));
     },
-  );
+  });
   app.get(
     '/v1/watch',
     {

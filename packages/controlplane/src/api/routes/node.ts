@@ -6,8 +6,8 @@ import Type, { type Static } from 'typebox';
 import type { ApiContext } from '../context.ts';
 import { noLeaderError } from '../../host/no-leader.ts';
 import { PORTS_CHECKED_MAX, SERVED_LISTENERS_MAX, WAIT_MAX_MS } from '../../limits.ts';
-import { callerOf, fresh, idParameter, NoQuery, ReadQuery } from '../exchange.ts';
-import { addRoute } from '../route.ts';
+import { callerOf, idParameter, ReadQuery } from '../exchange.ts';
+import { routeGroup } from '../route.ts';
 
 const ReadyQuery = Type.Object({
   load: Type.Optional(Type.Unknown({ description: '`true` adds the load of this node. Other values are ignored.' })),
@@ -57,18 +57,18 @@ export function nodeRoutes(app: FastifyInstance, context: ApiContext): void {
 }
 
 function publicRoutes(app: FastifyInstance, context: ApiContext): void {
-  addRoute(
-    app,
-    'GET /live',
-    { schema: { tags, summary: 'Liveness check: 200 while the process is running', querystring: NoQuery } },
-    () => ({ live: true }),
-  );
+  const routes = routeGroup(app, context, 'node');
+  routes.add('GET /live', {
+    summary: 'Liveness check: 200 while the process is running',
+    role: 'public',
+    handle: () => ({ live: true }),
+  });
 
-  addRoute(
-    app,
-    'GET /ready',
-    { schema: { tags, summary: 'Readiness check: 200 if this node should receive traffic', querystring: ReadyQuery } },
-    (request, reply) => {
+  routes.add('GET /ready', {
+    summary: 'Readiness check: 200 if this node should receive traffic',
+    role: 'public',
+    querystring: ReadyQuery,
+    handle(request, reply) {
       const view = context.views.traffic();
       if (!view.ready) void reply.header('retry-after', '1');
       // Peers poll this route every second with `load=true`. Other parameters, which external load balancers may add,
@@ -80,7 +80,7 @@ function publicRoutes(app: FastifyInstance, context: ApiContext): void {
       const problems = context.problemsDigest();
       return reply.send({ ...view, load: context.recentLoad(), ...(problems !== undefined && { problems }) });
     },
-  );
+  });
 
   app.get('/metrics', { schema: { tags, summary: 'Prometheus metrics' } }, async (_request, reply) => {
     const text = await context.metrics();
@@ -89,70 +89,57 @@ function publicRoutes(app: FastifyInstance, context: ApiContext): void {
 }
 
 function statusRoutes(app: FastifyInstance, context: ApiContext): void {
-  const viewer = { config: { role: 'viewer' as const } };
-  addRoute(
-    app,
-    'GET /v1/status',
-    { ...viewer, schema: { tags, summary: 'Status of this node', querystring: ReadQuery } },
-    () => context.views.status(),
-  );
+  const routes = routeGroup(app, context, 'node');
+  routes.add('GET /v1/status', {
+    summary: 'Status of this node',
+    role: 'viewer',
+    querystring: ReadQuery,
+    handle: () => context.views.status(),
+  });
 
-  addRoute(
-    app,
-    'GET /v1/caller',
-    { ...viewer, schema: { tags, summary: 'Show the role and the name of the API token', querystring: NoQuery } },
-    (request) => {
+  routes.add('GET /v1/caller', {
+    summary: 'Show the role and the name of the API token',
+    role: 'viewer',
+    handle(request) {
       const { role, actor } = callerOf(request);
       const scope = request.caller?.scope;
       return { role, name: actor, ...(scope && { scope }) };
     },
-  );
+  });
 
-  addRoute(
-    app,
-    'GET /v1/load',
-    {
-      ...viewer,
-      schema: {
-        tags,
-        summary:
-          "Load from this node on each backend: share of the pool's requests in the last minute, and open requests. Idle backends are left out",
-        querystring: NoQuery,
-      },
-    },
-    () => ({ items: context.loads().filter(({ share, open }) => share !== null || open > 0) }),
-  );
+  routes.add('GET /v1/load', {
+    summary:
+      "Load from this node on each backend: share of the pool's requests in the last minute, and open requests. Idle backends are left out",
+    role: 'viewer',
+    handle: () => ({ items: context.loads().filter(({ share, open }) => share !== null || open > 0) }),
+  });
 
-  addRoute(
-    app,
-    'GET /v1/leader',
-    { ...viewer, schema: { tags, summary: 'Show the leader', querystring: ReadQuery } },
-    () => {
+  routes.add('GET /v1/leader', {
+    summary: 'Show the leader',
+    role: 'viewer',
+    querystring: ReadQuery,
+    handle() {
       const { leader, term } = context.host().status();
       if (leader === null) throw noLeaderError(context.host());
       return { id: leader.split('#')[0] ?? '', api: context.views.apiOf(leader), term };
     },
-  );
+  });
 
-  addRoute(
-    app,
-    'GET /v1/served',
-    { ...viewer, schema: { tags, summary: 'Wait until this node uses a revision', querystring: ServedQuery } },
-    (request) => {
+  routes.add('GET /v1/served', {
+    summary: 'Wait until this node uses a revision',
+    role: 'viewer',
+    querystring: ServedQuery,
+    handle(request) {
       const { revision, index, timeoutMs = 0, listener = [], allListeners } = request.query as ServedParameters;
       const listeners = allListeners === true ? (context.host().state.order.get('listeners') ?? []) : [listener].flat();
       return context.serving.served({ revision, index, timeoutMs, listeners });
     },
-  );
+  });
 
-  addRoute(
-    app,
-    'GET /v1/ports',
-    {
-      config: { role: 'admin' },
-      schema: { tags, summary: 'Check which ports this node cannot open', querystring: PortsQuery },
-    },
-    async (request) => {
+  routes.add('GET /v1/ports', {
+    summary: 'Check which ports this node cannot open',
+    querystring: PortsQuery,
+    async handle(request) {
       const { tcp = [], udp = [], tcpAt = [], udpAt = [], rangeSockets: count = 0 } = request.query as PortsParameters;
       const requested = [
         ...numbered(tcp, false),
@@ -163,22 +150,10 @@ function statusRoutes(app: FastifyInstance, context: ApiContext): void {
       const items = await context.serving.portErrors({ ports: requested, rangeSockets: count });
       return { node: context.nodeId, items };
     },
-  );
+  });
 
-  addRoute(
-    app,
-    'GET /v1/digest',
-    {
-      ...viewer,
-      schema: {
-        tags,
-        summary: 'Digest of the replicated state; the same on all nodes at the same index',
-        querystring: ReadQuery,
-      },
-    },
-    async (request, reply) => {
-      const host = await fresh(context, request, reply);
-      return { ...host.digests(), staleMs: host.staleMs };
-    },
-  );
+  routes.read('GET /v1/digest', {
+    summary: 'Digest of the replicated state; the same on all nodes at the same index',
+    handle: (host) => ({ ...host.digests(), staleMs: host.staleMs }),
+  });
 }

@@ -6,21 +6,17 @@ import { type ApiResponse, FlotillaError, type NodeStatus } from '@flotilla/shar
 import { closed } from '@flotilla/shared/schema';
 import type { FastifyInstance } from 'fastify';
 import type { ApiContext } from '../context.ts';
-import { callerOf, ForceQuery, idParameter, NoQuery } from '../exchange.ts';
-import { addRoute } from '../route.ts';
+import { callerOf, ForceQuery, idParameter } from '../exchange.ts';
+import { routeGroup } from '../route.ts';
 
 const IdParameters = closed({ id: idParameter });
-const tags = ['cluster'];
 
 export function restartRoutes(app: FastifyInstance, context: ApiContext): void {
-  addRoute(
-    app,
-    'GET /v1/members/:id/status',
-    {
-      config: { role: 'viewer' },
-      schema: { tags, summary: 'Status of a member', params: IdParameters, querystring: NoQuery },
-    },
-    (request) => {
+  routeGroup(app, context, 'cluster').add('GET /v1/members/:id/status', {
+    summary: 'Status of a member',
+    role: 'viewer',
+    params: IdParameters,
+    handle(request) {
       const { id } = request.params as { id: string };
       if (id === context.nodeId) return context.views.status();
       return context.callMember(id, {
@@ -30,7 +26,7 @@ export function restartRoutes(app: FastifyInstance, context: ApiContext): void {
         caller: callerOf(request),
       }) as Promise<NodeStatus>;
     },
-  );
+  });
   for (const verb of ['restart', 'stop'] as const) endRoute(app, context, verb);
 }
 
@@ -40,14 +36,12 @@ const SUMMARIES = {
 } as const;
 
 function endRoute(app: FastifyInstance, context: ApiContext, verb: keyof typeof SUMMARIES): void {
-  addRoute(
-    app,
-    `POST /v1/members/:id/${verb}`,
-    {
-      config: { role: 'operator' },
-      schema: { tags, summary: SUMMARIES[verb], params: IdParameters, querystring: ForceQuery },
-    },
-    async (request, reply) => {
+  routeGroup(app, context, 'cluster').add(`POST /v1/members/:id/${verb}`, {
+    summary: SUMMARIES[verb],
+    role: 'operator',
+    params: IdParameters,
+    querystring: ForceQuery,
+    async handle(request, reply) {
       const { id } = request.params as { id: string };
       const force = (request.query as { force?: boolean }).force === true;
       if (id !== context.nodeId) {
@@ -66,5 +60,5 @@ function endRoute(app: FastifyInstance, context: ApiContext, verb: keyof typeof 
       reply.raw.once('close', () => context.end(verb));
       return { id, accepted: true, startedAt };
     },
-  );
+  });
 }

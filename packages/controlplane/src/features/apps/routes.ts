@@ -10,11 +10,10 @@ import {
   RESPONSE_BODY_MAX_CHARS,
   TEXT_MAX_CHARS,
 } from '@flotilla/shared/schema';
-import type { FastifyInstance, FastifyRequest, RouteShorthandOptions } from 'fastify';
+import type { FastifyInstance, FastifyRequest } from 'fastify';
 import Type from 'typebox';
-import { ConfigQuery, fresh, idParameter, list, ReadQuery, validatedLater } from '../../api/exchange.ts';
-import { addRoute, type RouteResult } from '../../api/route.ts';
-import type { ClusterHost } from '../../host/cluster-host.ts';
+import { ConfigQuery, idParameter, list, validatedLater } from '../../api/exchange.ts';
+import { routeGroup, type RouteParts } from '../../api/route.ts';
 import { type ConfigContext, KEEP_PARAMETERS, withGuardParameters } from '../configuration/index.ts';
 import type { NodePorts } from './resources/client-ports.ts';
 import type * as Handlers from './handlers.ts';
@@ -56,6 +55,7 @@ const AppsBody = closed({
     ),
   ),
 });
+const NameParameters = closed({ name: idParameter });
 const RollbackBody = closed({
   revision: Type.Optional(
     Type.Integer({ minimum: 0, description: 'By default, the previous version, or the last one of a deleted app.' }),
@@ -87,54 +87,50 @@ async function defaultBody(request: FastifyRequest): Promise<void> {
   request.body ??= {};
 }
 
-type Parts = RouteShorthandOptions & { readonly querystring: object; readonly body?: object };
-
-function optionsOf(
-  endpoint: Endpoint,
-  summary: string,
-  { querystring, body, ...options }: Parts,
-): RouteShorthandOptions {
-  const params = endpoint.includes(':name') && { params: closed({ name: idParameter }) };
-  const schema = { tags: ['apps'], summary, ...params, querystring, ...(body && { body }) };
-  return { config: { role: 'admin' }, ...options, schema };
-}
-
 export function appRoutes(app: FastifyInstance, context: ConfigContext, node: NodePorts & Visitor): void {
   readRoutes(app, context, node);
   writeRoutes(app, context, node);
 }
 
 function readRoutes(app: FastifyInstance, context: ConfigContext, node: NodePorts & Visitor): void {
-  type Reader<E extends Endpoint> = (host: ClusterHost, request: FastifyRequest) => Promise<RouteResult<E>>;
-  const parts: Parts = { config: { role: 'viewer' }, querystring: ReadQuery };
-  const add = <E extends Endpoint>(endpoint: E, summary: string, read: Reader<E>): void =>
-    addRoute(app, endpoint, optionsOf(endpoint, summary, parts), async (request, reply) =>
-      read(await fresh(context, request, reply), request),
-    );
+  const routes = routeGroup(app, context, 'apps');
   const nameOf = ({ params }: FastifyRequest): string => (params as { name: string }).name;
-  add('GET /v1/apps', 'List the apps', async (host, request) => {
-    const items = host.state.appClaims.size === 0 ? [] : await (await import('./views.ts')).listApps(host.state, node);
-    return list(host, request, items);
+  routes.read('GET /v1/apps', {
+    summary: 'List the apps',
+    async handle(host, request) {
+      const items =
+        host.state.appClaims.size === 0 ? [] : await (await import('./views.ts')).listApps(host.state, node);
+      return list(host, request, items);
+    },
   });
-  add('GET /v1/apps/:name', 'Get an app, its edits and its versions', async (host, request) =>
-    (await import('./views.ts')).describeApp(host.state, nameOf(request), node),
-  );
-  add('GET /v1/apps/:name/visits', 'Connect to each host of an app as a client does', async (host, request) =>
-    list(host, request, await (await import('./visits.ts')).visitHosts(host.state, nameOf(request), node)),
-  );
+  routes.read('GET /v1/apps/:name', {
+    summary: 'Get an app, its edits and its versions',
+    params: NameParameters,
+    handle: async (host, request) => (await import('./views.ts')).describeApp(host.state, nameOf(request), node),
+  });
+  routes.read('GET /v1/apps/:name/visits', {
+    summary: 'Connect to each host of an app as a client does',
+    params: NameParameters,
+    handle: async (host, request) =>
+      list(host, request, await (await import('./visits.ts')).visitHosts(host.state, nameOf(request), node)),
+  });
 }
 
 function writeRoutes(app: FastifyInstance, context: ConfigContext, node: NodePorts): void {
-  const add = (endpoint: Endpoint, name: keyof typeof Handlers, summary: string, parts: Parts): void =>
-    addRoute(app, endpoint, optionsOf(endpoint, summary, parts), async (request, reply) =>
-      (await import('./handlers.ts'))[name]({ context, request, reply, node }),
-    );
+  const routes = routeGroup(app, context, 'apps');
+  const add = (endpoint: Endpoint, name: keyof typeof Handlers, summary: string, parts: RouteParts): void =>
+    routes.add(endpoint, {
+      summary,
+      ...(endpoint.includes(':name') && { params: NameParameters }),
+      ...parts,
+      handle: async (request, reply) => (await import('./handlers.ts'))[name]({ context, request, reply, node }),
+    });
   const change = { querystring: withGuardParameters(ChangeQuery) };
   const one = { querystring: ApplyQuery, body: validatedLater({ ...AppSchema, required: ['hosts'] }) };
   const querystring = closed({ ...ApplyQuery.properties, ...KEEP_PARAMETERS });
   const several = { querystring, body: AppsBody, bodyLimit: DOCUMENT_MAX_BYTES };
   const rollback = { querystring: ApplyQuery, body: RollbackBody, preValidation: defaultBody };
-  const maintenance: Parts = { ...change, config: { role: 'operator' } };
+  const maintenance: RouteParts = { ...change, role: 'operator' };
   const page = { ...maintenance, body: MaintenanceBody, preValidation: defaultBody };
   add('PUT /v1/apps/:name', 'putApp', 'Create an app, or make it equal to the body', one);
   add('POST /v1/apps', 'postApps', 'Apply several apps in one revision', several);

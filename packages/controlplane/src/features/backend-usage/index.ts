@@ -7,7 +7,7 @@ import { FlotillaError } from '@flotilla/shared';
 import { closed, oneOf } from '@flotilla/shared/schema';
 import Type from 'typebox';
 import { callerOf, idParameter } from '../../api/exchange.ts';
-import { addRoute } from '../../api/route.ts';
+import { routeGroup } from '../../api/route.ts';
 import { WAIT_DEFAULT_MS, WAIT_MAX_MS } from '../../limits.ts';
 import type { Feature } from '../../node/feature.ts';
 import { clusterUsage } from './cluster-usage.ts';
@@ -22,19 +22,17 @@ const UsageQuery = closed({
 const OwnQuery = closed({
   index: Type.Optional(Type.Integer({ minimum: 0, description: 'The log index that must be in force.' })),
 });
-
-const options = (summary: string, querystring: object) => ({
-  config: { role: 'viewer' as const },
-  schema: { tags: ['observation'], summary, querystring, params: closed({ pool: idParameter, name: idParameter }) },
-});
+const params = closed({ pool: idParameter, name: idParameter });
 
 export const backendUsage: Feature = (node) => ({
   routes(app) {
-    addRoute(
-      app,
-      'GET /v1/pools/:pool/backends/:name/usage',
-      options('Whether the nodes use a backend, and what they have open there', UsageQuery),
-      async (request) => {
+    const routes = routeGroup(app, node.api, 'observation');
+    routes.add('GET /v1/pools/:pool/backends/:name/usage', {
+      summary: 'Whether the nodes use a backend, and what they have open there',
+      role: 'viewer',
+      params,
+      querystring: UsageQuery,
+      async handle(request) {
         const ref = request.params as BackendRef;
         const { until, timeoutMs = WAIT_DEFAULT_MS } = request.query as { until?: 'idle' | 'used'; timeoutMs?: number };
         const endMs = performance.now() + timeoutMs;
@@ -53,12 +51,14 @@ export const backendUsage: Feature = (node) => ({
           await sleep(POLL_MS);
         }
       },
-    );
-    addRoute(
-      app,
-      'GET /v1/pools/:pool/backends/:name/usage/own',
-      options('Whether this node uses a backend, and what it has open there', OwnQuery),
-      (request) => ownUsage(node, request.params as BackendRef, (request.query as { index?: number }).index ?? 0),
-    );
+    });
+    routes.add('GET /v1/pools/:pool/backends/:name/usage/own', {
+      summary: 'Whether this node uses a backend, and what it has open there',
+      role: 'viewer',
+      params,
+      querystring: OwnQuery,
+      handle: (request) =>
+        ownUsage(node, request.params as BackendRef, (request.query as { index?: number }).index ?? 0),
+    });
   },
 });

@@ -12,8 +12,8 @@ import { closed } from '@flotilla/shared/schema';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import Type from 'typebox';
 import type { ApiContext } from '../../api/context.ts';
-import { callerOf, ForceQuery, fresh, list, NoQuery, originOf, ReadQuery } from '../../api/exchange.ts';
-import { addRoute } from '../../api/route.ts';
+import { callerOf, ForceQuery, fresh, list, originOf, ReadQuery } from '../../api/exchange.ts';
+import { routeGroup } from '../../api/route.ts';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import { CONFIRM_TIMEOUT_MS, SERVED_SLACK_MS } from '../../limits.ts';
 import { clusterLevel } from '../../state-machine/index.ts';
@@ -48,32 +48,42 @@ const AddBody = closed({ ...BLOCK_FIELDS, reason: Type.Optional(BLOCK_FIELDS.rea
 const LiftBody = closed({ addresses: BLOCK_FIELDS.addresses });
 const AppliedQuery = closed({ index: Type.Integer({ minimum: 0, description: 'The log index of a change.' }) });
 
-const options = (summary: string, querystring: object, body?: object) => ({
-  config: { role: 'operator' as const },
-  schema: { tags: ['blocks'], summary, querystring, ...(body && { body }) },
-});
-
 export function blockRoutes(app: FastifyInstance, context: BlocksContext): void {
-  addRoute(app, 'GET /v1/blocks', options('List blocked clients, newest first', ListQuery), async (request, reply) => {
-    const { address, after, limit } = request.query as { address?: string; after?: string; limit?: number };
-    const [overlapping] = parseNetworks(address === undefined ? [] : [address]).values();
-    const host = await fresh(context, request, reply);
-    const query = { overlapping, after, limit: limit ?? PAGE_DEFAULT_COUNT };
-    const { items, ...page } = pageOfBlocks(host.state, context.enforcer().nowMs, query);
-    return { ...list(host, request, items), ...page };
+  const routes = routeGroup(app, context, 'blocks');
+  routes.add('GET /v1/blocks', {
+    summary: 'List blocked clients, newest first',
+    role: 'operator',
+    querystring: ListQuery,
+    async handle(request, reply) {
+      const { address, after, limit } = request.query as { address?: string; after?: string; limit?: number };
+      const [overlapping] = parseNetworks(address === undefined ? [] : [address]).values();
+      const host = await fresh(context, request, reply);
+      const query = { overlapping, after, limit: limit ?? PAGE_DEFAULT_COUNT };
+      const { items, ...page } = pageOfBlocks(host.state, context.enforcer().nowMs, query);
+      return { ...list(host, request, items), ...page };
+    },
   });
-  addRoute(app, 'POST /v1/blocks', options('Refuse clients on all nodes for a time', ForceQuery, AddBody), (request) =>
-    add(context, request),
-  );
-  addRoute(app, 'POST /v1/blocks/lift', options('Lift blocks', NoQuery, LiftBody), (request) => lift(context, request));
-  addRoute(
-    app,
-    'GET /v1/blocks/applied',
-    options('Wait briefly until this node enforces a change of the blocks', AppliedQuery),
-    async ({ query }) => ({
+  routes.add('POST /v1/blocks', {
+    summary: 'Refuse clients on all nodes for a time',
+    role: 'operator',
+    querystring: ForceQuery,
+    body: AddBody,
+    handle: (request) => add(context, request),
+  });
+  routes.add('POST /v1/blocks/lift', {
+    summary: 'Lift blocks',
+    role: 'operator',
+    body: LiftBody,
+    handle: (request) => lift(context, request),
+  });
+  routes.add('GET /v1/blocks/applied', {
+    summary: 'Wait briefly until this node enforces a change of the blocks',
+    role: 'operator',
+    querystring: AppliedQuery,
+    handle: async ({ query }) => ({
       applied: await context.enforcer().whenApplied((query as { index: number }).index, CONFIRM_TIMEOUT_MS),
     }),
-  );
+  });
 }
 
 async function add(context: BlocksContext, request: FastifyRequest): Promise<ApiResponse<'POST /v1/blocks'>> {

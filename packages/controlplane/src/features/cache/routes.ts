@@ -4,17 +4,20 @@ import { widerHosts } from '@flotilla/shared/apps';
 import { closed } from '@flotilla/shared/schema';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import type { ApiContext } from '../../api/context.ts';
-import { callerOf, NoQuery, originOf } from '../../api/exchange.ts';
-import { addRoute } from '../../api/route.ts';
+import { callerOf, originOf } from '../../api/exchange.ts';
+import { routeGroup } from '../../api/route.ts';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import { needLevel } from '../configuration/index.ts';
 import { PURGE_FIELDS } from './state/index.ts';
 import { routedSites } from './state/reads.ts';
 
 export function cacheRoutes(app: FastifyInstance, context: ApiContext): void {
-  const summary = 'Remove stored responses from the cache of all nodes';
-  const schema = { tags: ['cache'], summary, querystring: NoQuery, body: closed(PURGE_FIELDS) };
-  addRoute(app, 'POST /v1/cache/purge', { config: { role: 'operator' }, schema }, (request) => purge(context, request));
+  routeGroup(app, context, 'cache').add('POST /v1/cache/purge', {
+    summary: 'Remove stored responses from the cache of all nodes',
+    role: 'operator',
+    body: closed(PURGE_FIELDS),
+    handle: (request) => purge(context, request),
+  });
 }
 
 async function purge(context: ApiContext, request: FastifyRequest): Promise<ApiResponse<'POST /v1/cache/purge'>> {

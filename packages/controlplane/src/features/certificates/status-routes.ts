@@ -5,7 +5,7 @@ import { closed, id } from '@flotilla/shared/schema';
 import type { FastifyInstance } from 'fastify';
 import type { ApiContext } from '../../api/context.ts';
 import { hasCurrentCopy } from '../../api/exchange.ts';
-import { routeGroup } from '../configuration/index.ts';
+import { routeGroup } from '../../api/route.ts';
 import { chainEntry } from './describe-chain.ts';
 import { servedPem, type StatusList } from './status-list.ts';
 

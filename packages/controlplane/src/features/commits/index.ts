@@ -4,8 +4,9 @@
  * @dependsOn configuration
  */
 import { type AppliedCommit, LEVEL_OF } from '@flotilla/shared';
+import { routeGroup } from '../../api/route.ts';
 import type { Feature } from '../../node/feature.ts';
-import { needLevel, routeGroup } from '../configuration/index.ts';
+import { needLevel } from '../configuration/index.ts';
 import { APPLIED_KEY, AppliedCommitInput } from './state/index.ts';
 
 export const commits: Feature = ({ api }) => ({

@@ -7,14 +7,13 @@ import Type from 'typebox';
 import { ConfigQuery, validatedLater, list, ReadQuery } from '../../api/exchange.ts';
 import { filterRows, JOURNAL_PARAMETERS, type JournalQuery } from '../../api/journal-query.ts';
 import { etag } from '../../api/revision.ts';
-import { addRoute } from '../../api/route.ts';
+import { routeGroup } from '../../api/route.ts';
 import { toYaml } from '../../api/yaml.ts';
 import { clusterLevel, type HistoryRow } from '../../state-machine/index.ts';
 import { type DocumentContext, replace, type Replacement, rollBack, type Rollback } from './document-writes.ts';
 import { withGuardParameters } from './guard-query.ts';
 import { KEEP_PARAMETERS } from './keep.ts';
 import { storedInput, unpackInput } from './packed-input.ts';
-import { routeGroup } from './route-group.ts';
 import { readConfigAt } from './state/history.ts';
 import { InputFileSchema } from './state/inputs.ts';
 import { diffOfRevision } from './state/preview.ts';
@@ -81,18 +80,12 @@ export function configRoutes(app: FastifyInstance, context: DocumentContext): vo
       return { apps: (await context.loadAppKeeper())?.ownedSince(state, since) ?? [] };
     },
   });
-  addRoute(
-    app,
-    'GET /v1/config/schema',
-    {
-      config: { role: 'viewer' },
-      schema: {
-        tags: ['configuration'],
-        summary: "Get a JSON Schema for editors, with the fields of the cluster's feature level",
-      },
-    },
-    (_request, reply) => reply.type('application/json').send(schemaText(clusterLevel(context.host().state))),
-  );
+  routes.add('GET /v1/config/schema', {
+    summary: "Get a JSON Schema for editors, with the fields of the cluster's feature level",
+    role: 'viewer',
+    querystring: null,
+    handle: (_request, reply) => reply.type('application/json').send(schemaText(clusterLevel(context.host().state))),
+  });
   routes.add('PUT /v1/config', {
     summary: 'Replace the configuration; with `If-None-Match: *`, only if there is none',
     querystring: withGuardParameters(ReplaceQuery),

@@ -15,7 +15,6 @@ export { examineDelta, examineDocument, type Examined, withPaths } from './exami
 export { guardOf, type GuardParameters, withGuardParameters } from './guard-query.ts';
 export { KEEP_PARAMETERS, keepCurrentValues, type KeptApps } from './keep.ts';
 export { secretReader } from './planned-mistakes.ts';
-export { routeGroup } from './route-group.ts';
 export { type ConfigContext, needGuardLevel, needLevel } from './submit.ts';
 export { hidesCertificate } from './unseen-upload.ts';
 

@@ -27,12 +27,12 @@ import {
   WriteQuery,
 } from '../../api/exchange.ts';
 import { etag } from '../../api/revision.ts';
+import { routeGroup } from '../../api/route.ts';
 import type { ClusterHost, Draft } from '../../host/cluster-host.ts';
 import { clusterLevel, type ReadonlyState } from '../../state-machine/index.ts';
 import { confirmState } from './backend-state.ts';
 import { canonicalResource } from './canonical.ts';
 import { type GuardParameters, hasGuardParameters, withGuardParameters } from './guard-query.ts';
-import { routeGroup } from './route-group.ts';
 import { servedItems, withoutProvided } from './served-items.ts';
 import type { ResourceRef } from './state/commands.ts';
 import { backendIds } from './state/found-backends.ts';

@@ -5,9 +5,8 @@
 import { type DryRunResponse, type ErrorDetail, FlotillaError, LEVEL_OF, type WriteResponse } from '@flotilla/shared';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { ApiContext } from '../../api/context.ts';
-import { commit, refuseTakenPorts, takenPorts, type WriteParameters } from '../../api/exchange.ts';
+import { commit, refuseTakenPorts, takenPorts, type Serialized, type WriteParameters } from '../../api/exchange.ts';
 import { hasLargeBody } from '../../api/long-work.ts';
-import type { Serialized } from '../../api/route.ts';
 import type { ClusterHost, Draft } from '../../host/cluster-host.ts';
 import { sealDraft } from '../../secrets/seal-draft.ts';
 import { clusterLevel } from '../../state-machine/index.ts';

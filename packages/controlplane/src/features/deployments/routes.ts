@@ -4,8 +4,8 @@ import { closed } from '@flotilla/shared/schema';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import Type from 'typebox';
 import type { ApiContext } from '../../api/context.ts';
-import { conditions, fresh, idParameter, list, NoQuery, ReadQuery } from '../../api/exchange.ts';
-import { addRoute } from '../../api/route.ts';
+import { conditions, fresh, idParameter, list, ReadQuery } from '../../api/exchange.ts';
+import { routeGroup } from '../../api/route.ts';
 import type { ClusterHost, Draft } from '../../host/cluster-host.ts';
 import { backendKey, type ReadonlyState } from '../../state-machine/index.ts';
 import { needLevel } from '../configuration/index.ts';
@@ -22,15 +22,6 @@ const ListQuery = closed({
   current: Type.Optional(Type.Boolean({ description: 'Only those that are running, or are still a problem.' })),
 });
 
-const read = (summary: string, schema: object) => ({
-  config: { role: 'viewer' as const },
-  schema: { tags: ['deployments'], summary, querystring: ReadQuery, ...schema },
-});
-const write = (summary: string, schema: object) => ({
-  config: { role: 'operator' as const },
-  schema: { tags: ['deployments'], summary, querystring: NoQuery, ...schema },
-});
-
 /** The deployments that are running or are still a problem, oldest first. */
 export function currentDeployments(state: ReadonlyState): DeploymentRow[] {
   const failed = failedDeployments(state);
@@ -38,18 +29,19 @@ export function currentDeployments(state: ReadonlyState): DeploymentRow[] {
 }
 
 export function deploymentRoutes(app: FastifyInstance, context: ApiContext): void {
-  const ofPool = { params: closed({ name: idParameter }) };
+  const routes = routeGroup(app, context, 'deployments');
+  const params = closed({ name: idParameter });
   const propose = async (request: FastifyRequest, command: object) => {
     const host = context.host();
     await needLevel(host, LEVEL_OF.deployments, 'records of deployments');
     const { ifMatch: _ifMatch, ...origin } = conditions(request, host, () => true);
     return host.propose({ ...(request.body as object), ...command, ...origin } as Draft);
   };
-  addRoute(
-    app,
-    'GET /v1/deployments',
-    read('List deployments and shifts, newest first', { querystring: ListQuery }),
-    async (request, reply) => {
+  routes.add('GET /v1/deployments', {
+    summary: 'List deployments and shifts, newest first',
+    role: 'viewer',
+    querystring: ListQuery,
+    async handle(request, reply) {
       const { pool, current } = request.query as { pool?: string; current?: boolean };
       const host = await fresh(context, request, reply);
       const { state } = host;
@@ -63,55 +55,52 @@ export function deploymentRoutes(app: FastifyInstance, context: ApiContext): voi
         newest.map((row) => viewOf(state, row)),
       );
     },
-  );
-  addRoute(
-    app,
-    'POST /v1/deployments',
-    write('Internal: record the start of `flotilla deploy`', { body: StartSchema }),
-    async (request) => viewById(context.host(), (await propose(request, { type: 'deployment.start' })).index),
-  );
-  addRoute(
-    app,
-    'POST /v1/deployments/:id/end',
-    write('Internal: record the end of `flotilla deploy`', {
-      params: closed({ id: Type.Integer({ minimum: 0 }) }),
-      body: EndSchema,
-    }),
-    async (request) => {
+  });
+  routes.add('POST /v1/deployments', {
+    summary: 'Internal: record the start of `flotilla deploy`',
+    role: 'operator',
+    body: StartSchema,
+    handle: async (request) => viewById(context.host(), (await propose(request, { type: 'deployment.start' })).index),
+  });
+  routes.add('POST /v1/deployments/:id/end', {
+    summary: 'Internal: record the end of `flotilla deploy`',
+    role: 'operator',
+    params: closed({ id: Type.Integer({ minimum: 0 }) }),
+    body: EndSchema,
+    async handle(request) {
       const { id } = request.params as { id: number };
       await propose(request, { type: 'deployment.end', id });
       return viewById(context.host(), id);
     },
-  );
-  addRoute(
-    app,
-    'GET /v1/pools/:name/releases',
-    read('Which release each backend has, during and after an unfinished deployment', ofPool),
-    async (request, reply) => {
+  });
+  routes.add('GET /v1/pools/:name/releases', {
+    summary: 'Which release each backend has, during and after an unfinished deployment',
+    role: 'viewer',
+    params,
+    querystring: ReadQuery,
+    async handle(request, reply) {
       const { name } = request.params as { name: string };
       const host = await fresh(context, request, reply);
       const rows = releasesWhere(host.state, (_, pool) => pool === name);
       const items = rows.map(([key, { removedAt: _removedAt, ...row }]) => ({ backend: idOf(key), ...row }));
       return list(host, request, items);
     },
-  );
-  addRoute(
-    app,
-    'POST /v1/pools/:name/releases/forget',
-    write('Forget what the failed deployments of a pool have left, which ends their problem', ofPool),
-    async (request) => {
+  });
+  routes.add('POST /v1/pools/:name/releases/forget', {
+    summary: 'Forget what the failed deployments of a pool have left, which ends their problem',
+    role: 'operator',
+    params,
+    async handle(request) {
       const { name: pool } = request.params as { name: string };
       return { changed: (await propose(request, { type: 'deployment.forget', pool })).changed };
     },
-  );
-  addRoute(
-    app,
-    'PATCH /v1/pools/:pool/backends/:name/release',
-    write('Internal: record which release a backend has', {
-      params: closed({ pool: idParameter, name: idParameter }),
-      body: BackendSchema,
-    }),
-    async (request) => {
+  });
+  routes.add('PATCH /v1/pools/:pool/backends/:name/release', {
+    summary: 'Internal: record which release a backend has',
+    role: 'operator',
+    params: closed({ pool: idParameter, name: idParameter }),
+    body: BackendSchema,
+    async handle(request) {
       const { pool, name: backend } = request.params as { pool: string; name: string };
       const host = context.host();
       await host.read('linearizable');
@@ -120,7 +109,7 @@ export function deploymentRoutes(app: FastifyInstance, context: ApiContext): voi
         'deployment' in (request.body as object) || host.state.backendReleases.has(backendKey(pool, backend));
       return { changed: isNeeded && (await propose(request, { type: 'deployment.backend', pool, backend })).changed };
     },
-  );
+  });
 }
 
 function viewById({ state }: ClusterHost, id: number): Deployment {

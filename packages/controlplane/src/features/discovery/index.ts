@@ -3,10 +3,10 @@
  * @dependsOn configuration, health, locks, providers
  */
 import { list } from '../../api/exchange.ts';
+import { routeGroup } from '../../api/route.ts';
 import type { Feature } from '../../node/feature.ts';
 import type { MemberHooks } from '../../node/member-hooks.ts';
 import { whileConfigured } from '../../node/while-configured.ts';
-import { routeGroup } from '../configuration/index.ts';
 import { ProviderRunner } from '../providers/index.ts';
 import { DnsProvider } from './dns-provider.ts';
 import { DnsStore } from './dns-store.ts';

@@ -2,15 +2,14 @@
 import { closed } from '@flotilla/shared/schema';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import Type from 'typebox';
-import { idParameter, NoQuery, type RequestOrigin } from '../../api/exchange.ts';
-import { addRoute } from '../../api/route.ts';
+import { idParameter, type RequestOrigin } from '../../api/exchange.ts';
+import { routeGroup } from '../../api/route.ts';
 import type { NodeServices } from '../../node/feature.ts';
 import { admit, createJoinToken, type EnrollmentRequest, revokeJoinTokens } from './admission.ts';
 
 const TTL_MIN_MS = 1_000;
 const TTL_MAX_MS = 365 * 86_400_000;
 
-const tags = ['cluster'];
 const TokenBody = closed({
   ttlMs: Type.Integer({ minimum: TTL_MIN_MS, maximum: TTL_MAX_MS, description: 'The token expires after this time.' }),
 });
@@ -26,36 +25,24 @@ const originOf = (request: FastifyRequest): RequestOrigin => ({
 });
 
 export function enrollmentRoutes(app: FastifyInstance, node: NodeServices): void {
-  addRoute(
-    app,
-    'POST /v1/join-tokens',
-    {
-      config: { role: 'admin' },
-      schema: { tags, summary: 'Create a token for flotilla join', querystring: NoQuery, body: TokenBody },
-    },
-    (request) => createJoinToken(node, (request.body as { ttlMs: number }).ttlMs, originOf(request)),
-  );
-  addRoute(
-    app,
-    'DELETE /v1/join-tokens',
-    { config: { role: 'admin' }, schema: { tags, summary: 'Revoke all join tokens', querystring: NoQuery } },
-    async (request) => ({ revoked: await revokeJoinTokens(node, originOf(request)) }),
-  );
-  // The route has no role, because the join token in the body is its credential.
-  addRoute(
-    app,
-    'POST /v1/enrollments',
-    {
-      schema: {
-        tags,
-        summary: "Internal: trade a join token for the cluster's credentials",
-        querystring: NoQuery,
-        body: EnrollmentBody,
-      },
-    },
-    (request, reply) => {
+  const routes = routeGroup(app, node.api, 'cluster');
+  routes.add('POST /v1/join-tokens', {
+    summary: 'Create a token for flotilla join',
+    body: TokenBody,
+    handle: (request) => createJoinToken(node, (request.body as { ttlMs: number }).ttlMs, originOf(request)),
+  });
+  routes.add('DELETE /v1/join-tokens', {
+    summary: 'Revoke all join tokens',
+    handle: async (request) => ({ revoked: await revokeJoinTokens(node, originOf(request)) }),
+  });
+  // The route is public, because the join token in the body is its credential.
+  routes.add('POST /v1/enrollments', {
+    summary: "Internal: trade a join token for the cluster's credentials",
+    role: 'public',
+    body: EnrollmentBody,
+    handle(request, reply) {
       void reply.header('cache-control', 'no-store');
       return admit(node, request.body as EnrollmentRequest, originOf(request));
     },
-  );
+  });
 }

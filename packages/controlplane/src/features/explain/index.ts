@@ -6,8 +6,8 @@ import { isIP } from 'node:net';
 import { type ExplainRequest, FlotillaError } from '@flotilla/shared';
 import { closed } from '@flotilla/shared/schema';
 import Type, { type Static } from 'typebox';
-import { fresh, idParameter, ReadQuery } from '../../api/exchange.ts';
-import { addRoute } from '../../api/route.ts';
+import { idParameter, ReadQuery } from '../../api/exchange.ts';
+import { routeGroup } from '../../api/route.ts';
 import type { Feature } from '../../node/feature.ts';
 import { blockOf } from '../blocks/index.ts';
 import { explainSite } from '../sites/index.ts';
@@ -26,24 +26,22 @@ const ExplainQuery = closed({
   clientIp: Type.Optional(text(64, 'Address of the client.')),
   header: Type.Optional(Type.Union([Type.Array(header, { maxItems: EXPLAIN_HEADERS_MAX }), header])),
 });
-const schema = {
-  tags: ['observation'],
-  summary: 'Show where a request would be sent, and why',
-  querystring: ExplainQuery,
-};
 
 /** Gives the same result on every node at the same revision. */
 export const explain: Feature = ({ api, links, gate }) => ({
   routes: (app) =>
-    addRoute(app, 'GET /v1/explain', { config: { role: 'viewer' }, schema }, async (request, reply) => {
-      await fresh(api, request, reply);
-      const { member } = gate;
-      const given = parseExplainRequest(request.query as Static<typeof ExplainQuery>);
-      const explanation = explainLocally(links, member, given);
-      const site = member && (await explainSite(member, explanation.resolvedBy?.name ?? '', given.clientIp));
-      const isKernel = member?.host.state.listeners.get(given.listener)?.engine === 'kernel';
-      const block = member === null || isKernel ? null : blockOf(member, given.clientIp);
-      return { ...explanation, ...(site && { site }), ...(block && { block }) };
+    routeGroup(app, api, 'observation').read('GET /v1/explain', {
+      summary: 'Show where a request would be sent, and why',
+      querystring: ExplainQuery,
+      async handle(_host, request) {
+        const { member } = gate;
+        const given = parseExplainRequest(request.query as Static<typeof ExplainQuery>);
+        const explanation = explainLocally(links, member, given);
+        const site = member && (await explainSite(member, explanation.resolvedBy?.name ?? '', given.clientIp));
+        const isKernel = member?.host.state.listeners.get(given.listener)?.engine === 'kernel';
+        const block = member === null || isKernel ? null : blockOf(member, given.clientIp);
+        return { ...explanation, ...(site && { site }), ...(block && { block }) };
+      },
     }),
 });
 

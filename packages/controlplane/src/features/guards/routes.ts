@@ -3,8 +3,8 @@ import { FlotillaError, type Guard, LEVEL_OF, type NodeReports, routeId } from '
 import { closed } from '@flotilla/shared/schema';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import Type from 'typebox';
-import { conditions, fresh, list, NoQuery, ReadQuery } from '../../api/exchange.ts';
-import { addRoute } from '../../api/route.ts';
+import { conditions, fresh, list, NoQuery } from '../../api/exchange.ts';
+import { routeGroup } from '../../api/route.ts';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import type { NodeServices } from '../../node/feature.ts';
 import {
@@ -21,7 +21,6 @@ import { shifted, WHOLE_PERCENT } from './state/shift-steps.ts';
 import { latestShift, planShift, selectedRoutes } from './state/shift.ts';
 import type { GuardRow } from './state/tables.ts';
 
-const tags = ['configuration'];
 const params = closed({ revision: Type.Integer({ minimum: 0 }) });
 const ReportsQuery = closed({ cursor: Type.Optional(Type.String({ maxLength: 64 })) });
 
@@ -35,16 +34,10 @@ export function guardRoutes(
   { api: context, links }: Pick<NodeServices, 'api' | 'links'>,
   readOwn: (cursor: string) => NodeReports,
 ): void {
-  const viewer = { role: 'viewer' } as const;
-  addRoute(
-    app,
-    'GET /v1/guards',
-    {
-      config: viewer,
-      schema: { tags, summary: 'List active and recent guards, newest first', querystring: ReadQuery },
-    },
-    async (request, reply) => {
-      const host = await fresh(context, request, reply);
+  const routes = routeGroup(app, context, 'configuration');
+  routes.read('GET /v1/guards', {
+    summary: 'List active and recent guards, newest first',
+    handle(host, request) {
       const items = Array.from(host.state.guards.entries(), ([, row]) => viewOf(host, row));
       return list(
         host,
@@ -52,39 +45,29 @@ export function guardRoutes(
         items.sort((a, b) => b.revision - a.revision),
       );
     },
-  );
-  addRoute(
-    app,
-    'GET /v1/guards/:revision',
-    { config: viewer, schema: { tags, summary: 'Get the guard of a change', params, querystring: ReadQuery } },
-    async (request, reply) => readGuard(await fresh(context, request, reply), revisionOf(request)),
-  );
+  });
+  routes.read('GET /v1/guards/:revision', {
+    summary: 'Get the guard of a change',
+    params,
+    handle: (host, request) => readGuard(host, revisionOf(request)),
+  });
   for (const action of ['confirm', 'abort'] as const)
-    addRoute(
-      app,
-      `POST /v1/guards/:revision/${action}`,
-      { config: { role: 'admin' }, schema: { tags, summary: SUMMARIES[action], params, querystring: NoQuery } },
-      async (request) => {
+    routes.add(`POST /v1/guards/:revision/${action}`, {
+      summary: SUMMARIES[action],
+      params,
+      async handle(request) {
         const host = context.host();
         await needGuardLevel(host);
         const { ifMatch: _ifMatch, ...origin } = conditions(request, host, () => true);
         await host.propose({ type: `guard.${action}`, revision: revisionOf(request), ...origin });
         return readGuard(host, revisionOf(request));
       },
-    );
-  addRoute(
-    app,
-    'POST /v1/shifts',
-    {
-      config: { role: 'admin' },
-      schema: {
-        tags,
-        summary: 'Move the traffic of routes to another pool in steps, each under a guard',
-        querystring: withGuardParameters(NoQuery),
-        body: ShiftSchema,
-      },
-    },
-    async (request) => {
+    });
+  routes.add('POST /v1/shifts', {
+    summary: 'Move the traffic of routes to another pool in steps, each under a guard',
+    querystring: withGuardParameters(NoQuery),
+    body: ShiftSchema,
+    async handle(request) {
       const host = context.host();
       const guard = guardOf(host.state, request.query as GuardParameters, true);
       if (guard?.watchMs === undefined || guard.confirmWithinMs !== undefined)
@@ -100,36 +83,32 @@ export function guardRoutes(
       const { index, changed } = await host.propose({ type: 'guard.shift', ...body, guard, ...origin });
       return readGuard(host, changed ? index : (latestShift(host.state, body)?.revision ?? index));
     },
-  );
+  });
   planRoute(app, context);
-  addRoute(
-    app,
-    'GET /v1/traffic/reports',
-    {
-      config: viewer,
-      schema: {
-        tags: ['observation'],
-        summary: 'Latest counts of this node, for calls between nodes',
-        querystring: ReportsQuery,
-      },
-    },
-    (request) => readOwn((request.query as { cursor?: string }).cursor ?? ''),
-  );
+  routes.add('GET /v1/traffic/reports', {
+    summary: 'Latest counts of this node, for calls between nodes',
+    tags: ['observation'],
+    role: 'viewer',
+    querystring: ReportsQuery,
+    handle: (request) => readOwn((request.query as { cursor?: string }).cursor ?? ''),
+  });
 }
 
 function planRoute(app: FastifyInstance, context: NodeServices['api']): void {
-  const summary = 'Which routes a shift would move, and from which pool; this changes nothing';
-  const schema = { tags, summary, querystring: NoQuery, body: ShiftSchema };
-  addRoute(app, 'POST /v1/shifts/plan', { config: { role: 'admin' }, schema }, async (request, reply) => {
-    const { state } = await fresh(context, request, reply);
-    const shift = request.body as ShiftRequest;
-    const planned = planShift(state, shift);
-    if (Array.isArray(planned) || latestShift(state, shift)?.endedAt === null) return { from: null, routes: [] };
-    const routes = selectedRoutes(state, shift).map(({ listener, route }) => ({
-      listener,
-      key: routeId(compiledRoute(route)),
-    }));
-    return { from: planned.from, routes };
+  routeGroup(app, context, 'configuration').add('POST /v1/shifts/plan', {
+    summary: 'Which routes a shift would move, and from which pool; this changes nothing',
+    body: ShiftSchema,
+    async handle(request, reply) {
+      const { state } = await fresh(context, request, reply);
+      const shift = request.body as ShiftRequest;
+      const planned = planShift(state, shift);
+      if (Array.isArray(planned) || latestShift(state, shift)?.endedAt === null) return { from: null, routes: [] };
+      const routes = selectedRoutes(state, shift).map(({ listener, route }) => ({
+        listener,
+        key: routeId(compiledRoute(route)),
+      }));
+      return { from: planned.from, routes };
+    },
   });
 }
 

@@ -15,8 +15,8 @@ import {
 import { closed, oneOf } from '@flotilla/shared/schema';
 import type { FastifyInstance } from 'fastify';
 import Type, { type Static } from 'typebox';
-import { idParameter, mayConfigure, NoQuery } from '../../api/exchange.ts';
-import { addRoute } from '../../api/route.ts';
+import { idParameter, mayConfigure } from '../../api/exchange.ts';
+import { routeGroup } from '../../api/route.ts';
 import type { NodeServices } from '../../node/feature.ts';
 import type { Member } from '../../node/member.ts';
 import { compileRouting } from '../../state-machine/index.ts';
@@ -59,21 +59,13 @@ interface Probing {
 
 export function probeRoute(app: FastifyInstance, node: NodeServices, probing: Probing): void {
   let runningCount = 0;
-  addRoute(
-    app,
-    'POST /v1/pools/:pool/backends/:name/probe',
-    {
-      config: { role: 'operator' },
-      schema: {
-        tags: ['observation'],
-        summary:
-          "Run the pool's health check once from this node, or with any field in the body, request a page as a client would. Only admins may request pages other than `/`, the check's and those that the pool's routes name",
-        querystring: NoQuery,
-        params: closed({ pool: idParameter, name: idParameter }),
-        body: Type.Union([Type.Null(), PageSchema]),
-      },
-    },
-    async (request) => {
+  routeGroup(app, node.api, 'observation').add('POST /v1/pools/:pool/backends/:name/probe', {
+    summary:
+      "Run the pool's health check once from this node, or with any field in the body, request a page as a client would. Only admins may request pages other than `/`, the check's and those that the pool's routes name",
+    role: 'operator',
+    params: closed({ pool: idParameter, name: idParameter }),
+    body: Type.Union([Type.Null(), PageSchema]),
+    async handle(request) {
       const page = (request.body ?? {}) as Page;
       const { member, pool, backend } = findBackend(node, request.params as { pool: string; name: string });
       const isCheck = Object.keys(page).length === 0;
@@ -106,7 +98,7 @@ export function probeRoute(app: FastifyInstance, node: NodeServices, probing: Pr
         runningCount--;
       }
     },
-  );
+  });
 }
 
 function urlOf({ scheme = 'http', host, path = '/' }: Page, { health }: PoolSpec, backend: BackendSpec): URL {

@@ -3,8 +3,8 @@ import { overlayVerdicts } from '@flotilla/shared';
 import { closed, oneOf } from '@flotilla/shared/schema';
 import type { FastifyInstance } from 'fastify';
 import Type, { type Static } from 'typebox';
-import { fresh, idParameter, ReadQuery, watchedList } from '../../api/exchange.ts';
-import { addRoute } from '../../api/route.ts';
+import { idParameter, ReadQuery, watchedList } from '../../api/exchange.ts';
+import { routeGroup } from '../../api/route.ts';
 import type { NodeServices } from '../../node/feature.ts';
 import { readHealthNow } from './state/current-health.ts';
 
@@ -17,23 +17,12 @@ const HealthQuery = closed({
   ),
 });
 
-const tags = ['observation'];
-
 export function healthRoutes(app: FastifyInstance, { api, publisher }: NodeServices): void {
-  addRoute(
-    app,
-    'GET /v1/health',
-    {
-      config: { role: 'viewer' },
-      schema: {
-        tags,
-        summary:
-          'Health of all backends, with the result of each observer. `state`: whether it is drained. `avoidedHere` and `usedHere`: this node deviates from the verdict',
-        querystring: HealthQuery,
-      },
-    },
-    async (request, reply) => {
-      const host = await fresh(api, request, reply);
+  routeGroup(app, api, 'observation').read('GET /v1/health', {
+    summary:
+      'Health of all backends, with the result of each observer. `state`: whether it is drained. `avoidedHere` and `usedHere`: this node deviates from the verdict',
+    querystring: HealthQuery,
+    handle(host, request, reply) {
       const { pool, backend, observers } = request.query as Static<typeof HealthQuery>;
       const items = readHealthNow(host.state).filter(
         (item) => (pool === undefined || item.pool === pool) && (backend === undefined || item.backend === backend),
@@ -47,5 +36,5 @@ export function healthRoutes(app: FastifyInstance, { api, publisher }: NodeServi
       }));
       return watchedList(host, { request, reply }, results);
     },
-  );
+  });
 }

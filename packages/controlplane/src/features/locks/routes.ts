@@ -7,15 +7,14 @@ import { closed, LEASE_DEFAULT_MS } from '@flotilla/shared/schema';
 import type { FastifyInstance } from 'fastify';
 import Type from 'typebox';
 import type { ApiContext } from '../../api/context.ts';
-import { fresh, idParameter, list, NoQuery, originOf, ReadQuery } from '../../api/exchange.ts';
-import { addRoute } from '../../api/route.ts';
+import { idParameter, list, originOf } from '../../api/exchange.ts';
+import { routeGroup } from '../../api/route.ts';
 import { INCARNATION_BYTES } from '../../limits.ts';
 import { LEASE_MAX_MS } from '../../state-machine/index.ts';
 import type { LeaseRow } from './state/tables.ts';
 import { tokenAt } from './state/tokens.ts';
 import type { TakeoverDelays } from './takeover-delays.ts';
 
-const tags = ['leases'];
 const NameParameters = closed({ name: idParameter });
 const token = Type.Integer({ minimum: 1, description: 'Fencing token of the lease.' });
 const TakeBody = closed({
@@ -30,30 +29,20 @@ const RenewBody = closed({ token });
 const ReleaseQuery = closed({ token });
 
 export function lockRoutes(app: FastifyInstance, context: ApiContext, delays: TakeoverDelays): void {
-  addRoute(
-    app,
-    'GET /v1/leases',
-    { config: { role: 'viewer' }, schema: { tags, summary: 'List leases', querystring: ReadQuery } },
-    async (request, reply) => {
-      const host = await fresh(context, request, reply);
+  const routes = routeGroup(app, context, 'leases');
+  routes.read('GET /v1/leases', {
+    summary: 'List leases',
+    handle(host, request) {
       const items = [...host.state.leases.entries()].map(([name, row]) => leaseView(name, row));
       return list(host, request, items);
     },
-  );
-  addRoute(
-    app,
-    'POST /v1/leases/:name',
-    {
-      config: { role: 'operator' },
-      schema: {
-        tags,
-        summary: 'Acquire a lease; 409 if it is already held',
-        params: NameParameters,
-        querystring: NoQuery,
-        body: TakeBody,
-      },
-    },
-    async (request) => {
+  });
+  routes.add('POST /v1/leases/:name', {
+    summary: 'Acquire a lease; 409 if it is already held',
+    role: 'operator',
+    params: NameParameters,
+    body: TakeBody,
+    async handle(request) {
       const { name } = request.params as { name: string };
       const { holder, ttlMs } = request.body as { holder: string; ttlMs: number };
       const session = randomBytes(INCARNATION_BYTES).toString('hex');
@@ -69,21 +58,13 @@ export function lockRoutes(app: FastifyInstance, context: ApiContext, delays: Ta
       await delays.wait(name);
       return { name, holder, ttlMs, token: tokenAt(host.state, index) };
     },
-  );
-  addRoute(
-    app,
-    'PUT /v1/leases/:name',
-    {
-      config: { role: 'operator' },
-      schema: {
-        tags,
-        summary: 'Renew a lease; 409 if it was lost',
-        params: NameParameters,
-        querystring: NoQuery,
-        body: RenewBody,
-      },
-    },
-    async (request) => {
+  });
+  routes.add('PUT /v1/leases/:name', {
+    summary: 'Renew a lease; 409 if it was lost',
+    role: 'operator',
+    params: NameParameters,
+    body: RenewBody,
+    async handle(request) {
       const { name } = request.params as { name: string };
       const items = [{ name, token: (request.body as { token: number }).token }];
       const host = context.host();
@@ -92,22 +73,20 @@ export function lockRoutes(app: FastifyInstance, context: ApiContext, delays: Ta
       if (!changed || row === undefined) throw new FlotillaError('CONFLICT', `the lease ${name} was lost`);
       return leaseView(name, row);
     },
-  );
-  addRoute(
-    app,
-    'DELETE /v1/leases/:name',
-    {
-      config: { role: 'operator' },
-      schema: { tags, summary: 'Release a lease', params: NameParameters, querystring: ReleaseQuery },
-    },
-    async (request) => {
+  });
+  routes.add('DELETE /v1/leases/:name', {
+    summary: 'Release a lease',
+    role: 'operator',
+    params: NameParameters,
+    querystring: ReleaseQuery,
+    async handle(request) {
       const { name } = request.params as { name: string };
       const wanted = (request.query as { token: number }).token;
       const host = context.host();
       const { changed } = await host.propose({ type: 'lease.release', name, token: wanted, ...originOf(request) });
       return { name, released: changed };
     },
-  );
+  });
 }
 
 function leaseView(name: string, { holder, token: own, ttlMs, grantedMs, renewedMs }: LeaseRow): Lease {

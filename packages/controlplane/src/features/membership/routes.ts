@@ -9,15 +9,12 @@ import {
   commit,
   conditions,
   ForceQuery,
-  fresh,
   idParameter,
   list,
-  NoQuery,
   originOf,
-  ReadQuery,
   WriteQuery,
 } from '../../api/exchange.ts';
-import { addRoute } from '../../api/route.ts';
+import { routeGroup } from '../../api/route.ts';
 import type { JoinRequest } from '../../rpc/node-call.ts';
 import { clusterLevel, DRAIN_MAX_MS } from '../../state-machine/index.ts';
 import { drainView } from '../../views/status.ts';
@@ -50,25 +47,21 @@ const DrainBody = Type.Union([
 ]);
 const TransferBody = Type.Union([Type.Null(), closed({ to: Type.Optional(idParameter) })]);
 const DrainQuery = closed({ ...WriteQuery.properties, ...ForceQuery.properties });
-const tags = ['cluster'];
 
 export function membershipRoutes(app: FastifyInstance, context: MembershipContext): void {
   memberRoutes(app, context);
   drainRoutes(app, context);
-  addRoute(
-    app,
-    'POST /v1/leader/transfer',
-    {
-      config: { role: 'operator' },
-      schema: { tags, summary: 'Transfer leadership', querystring: NoQuery, body: TransferBody },
-    },
-    async (request) => {
+  routeGroup(app, context, 'cluster').add('POST /v1/leader/transfer', {
+    summary: 'Transfer leadership',
+    role: 'operator',
+    body: TransferBody,
+    async handle(request) {
       const { to } = (request.body ?? {}) as { to?: string };
       const id = await context.members.transferLeadership(to ?? null, callerOf(request));
       const { leader, term } = context.host().status();
       return { id, api: context.views.apiOf(leader), term };
     },
-  );
+  });
 }
 
 /** Throws BAD_REQUEST for an invalid address, which every node would otherwise try to connect to. */
@@ -81,71 +74,52 @@ function assertValidAddress(field: string, text: string): void {
 }
 
 function memberRoutes(app: FastifyInstance, context: MembershipContext): void {
-  addRoute(
-    app,
-    'GET /v1/members',
-    { config: { role: 'viewer' }, schema: { tags, summary: 'List members', querystring: ReadQuery } },
-    async (request, reply) => list(await fresh(context, request, reply), request, await context.views.polledMembers()),
-  );
-  addRoute(
-    app,
-    'POST /v1/members',
-    {
-      config: { role: 'admin' },
-      schema: { tags, summary: 'Add a node; it votes once it has caught up', querystring: NoQuery, body: JoinBody },
-    },
-    (request) => {
+  const routes = routeGroup(app, context, 'cluster');
+  routes.read('GET /v1/members', {
+    summary: 'List members',
+    handle: async (host, request) => list(host, request, await context.views.polledMembers()),
+  });
+  routes.add('POST /v1/members', {
+    summary: 'Add a node; it votes once it has caught up',
+    body: JoinBody,
+    handle(request) {
       const join = request.body as JoinRequest;
       for (const field of ['raft', 'api'] as const) assertValidAddress(field, join[field]);
       return context.members.join(join, originOf(request));
     },
-  );
-  addRoute(
-    app,
-    'DELETE /v1/members/:id',
-    {
-      config: { role: 'admin' },
-      schema: { tags, summary: 'Remove a member', params: IdParameters, querystring: ForceQuery },
-    },
-    async (request) => {
+  });
+  routes.add('DELETE /v1/members/:id', {
+    summary: 'Remove a member',
+    params: IdParameters,
+    querystring: ForceQuery,
+    async handle(request) {
       const { id } = request.params as { id: string };
       const force = (request.query as { force?: boolean }).force === true;
       await context.members.remove(id, force, originOf(request), callerOf(request));
       return { id, removed: true, revision: context.host().revision };
     },
-  );
+  });
 }
 
 function drainRoutes(app: FastifyInstance, context: MembershipContext): void {
-  addRoute(
-    app,
-    'GET /v1/members/:id/drain',
-    {
-      config: { role: 'viewer' },
-      schema: { tags, summary: 'Show the progress of a drain', params: IdParameters, querystring: ReadQuery },
-    },
-    async (request, reply) => {
-      const host = await fresh(context, request, reply);
+  const routes = routeGroup(app, context, 'cluster');
+  routes.read('GET /v1/members/:id/drain', {
+    summary: 'Show the progress of a drain',
+    params: IdParameters,
+    handle(host, request) {
       const { id } = request.params as { id: string };
       const row = host.state.drains.get(id);
       if (row === undefined) throw new FlotillaError('NOT_FOUND', `${id} is not draining`);
       return drainView(row, host.state);
     },
-  );
-  addRoute(
-    app,
-    'PUT /v1/members/:id/drain',
-    {
-      config: { role: 'operator' },
-      schema: {
-        tags,
-        summary: 'Drain a node',
-        params: IdParameters,
-        querystring: DrainQuery,
-        body: DrainBody,
-      },
-    },
-    async (request, reply) => {
+  });
+  routes.add('PUT /v1/members/:id/drain', {
+    summary: 'Drain a node',
+    role: 'operator',
+    params: IdParameters,
+    querystring: DrainQuery,
+    body: DrainBody,
+    async handle(request, reply) {
       const host = context.host();
       const { id } = request.params as { id: string };
       const { deadlineMs, propagationMs, reason } = (request.body as Static<typeof DrainBody>) ?? {};
@@ -169,15 +143,13 @@ function drainRoutes(app: FastifyInstance, context: MembershipContext): void {
         ...conditions(request, host, () => true),
       });
     },
-  );
-  addRoute(
-    app,
-    'DELETE /v1/members/:id/drain',
-    {
-      config: { role: 'operator' },
-      schema: { tags, summary: 'Return a node to service', params: IdParameters, querystring: WriteQuery },
-    },
-    (request, reply) => {
+  });
+  routes.add('DELETE /v1/members/:id/drain', {
+    summary: 'Return a node to service',
+    role: 'operator',
+    params: IdParameters,
+    querystring: WriteQuery,
+    handle(request, reply) {
       const { id } = request.params as { id: string };
       return commit(context, request, reply, {
         type: 'drain.cancel',
@@ -185,5 +157,5 @@ function drainRoutes(app: FastifyInstance, context: MembershipContext): void {
         ...conditions(request, context.host(), () => true),
       });
     },
-  );
+  });
 }

@@ -5,8 +5,8 @@ import { closed, id } from '@flotilla/shared/schema';
 import type { FastifyInstance } from 'fastify';
 import Type from 'typebox';
 import type { ApiContext } from '../../api/context.ts';
-import { callerOf, NoQuery } from '../../api/exchange.ts';
-import { addRoute } from '../../api/route.ts';
+import { callerOf } from '../../api/exchange.ts';
+import { routeGroup } from '../../api/route.ts';
 import { type ClusterHost, nameOf } from '../../host/cluster-host.ts';
 import { SEND_TIMEOUT_MS } from './limits.ts';
 import type { Sender } from './sender.ts';
@@ -27,19 +27,12 @@ const RelayBody = closed({
 });
 
 export function addNotificationRoutes(app: FastifyInstance, api: ApiContext, sender: Sender): void {
-  addRoute(
-    app,
-    'POST /v1/notifications/relay',
-    {
-      config: { role: 'operator' },
-      schema: {
-        tags: ['cluster'],
-        summary: 'Internal: deliver a message for the leader',
-        querystring: NoQuery,
-        body: RelayBody,
-      },
-    },
-    (request) => {
+  const routes = routeGroup(app, api, 'cluster');
+  routes.add('POST /v1/notifications/relay', {
+    summary: 'Internal: deliver a message for the leader',
+    role: 'operator',
+    body: RelayBody,
+    handle(request) {
       const { state } = api.host();
       const { urlSecret, id: messageId } = request.body as Type.Static<typeof RelayBody>;
       const isHeartbeat = configuredReceivers(state).some(
@@ -51,15 +44,12 @@ export function addNotificationRoutes(app: FastifyInstance, api: ApiContext, sen
       if (message === undefined) throw new FlotillaError('NOT_FOUND', 'no such message waits for this webhook');
       return sender.send(state, urlSecret, message);
     },
-  );
-  addRoute(
-    app,
-    'POST /v1/notifications/test',
-    {
-      config: { role: 'operator' },
-      schema: { tags: ['cluster'], summary: 'Send a test to the webhooks', querystring: NoQuery, body: TestBody },
-    },
-    async (request) => {
+  });
+  routes.add('POST /v1/notifications/test', {
+    summary: 'Send a test to the webhooks',
+    role: 'operator',
+    body: TestBody,
+    async handle(request) {
       const host = api.host();
       const body = request.body as { urlSecret?: string; node?: string };
       const { leader, quorum } = host.status();
@@ -69,7 +59,7 @@ export function addNotificationRoutes(app: FastifyInstance, api: ApiContext, sen
       const forwarded = { ...call, body: { ...body, node }, timeoutMs: FORWARD_TIMEOUT_MS };
       return (await api.callMember(node, forwarded)) as TestResponse;
     },
-  );
+  });
 }
 
 async function sendTest(host: ClusterHost, sender: Sender, only: string | undefined): Promise<TestResponse> {

@@ -3,8 +3,8 @@
  * @dependsOn configuration
  */
 import { listPlugins } from '@flotilla/shared/runtime';
+import { routeGroup } from '../../api/route.ts';
 import type { Feature } from '../../node/feature.ts';
-import { routeGroup } from '../configuration/index.ts';
 import { checkPlugins } from './check-members.ts';
 import { MissingPlugins } from './missing-plugins.ts';
 import { configuredPlugins } from './references.ts';

@@ -4,8 +4,8 @@
  * @dependsOn configuration, deployments, health, locks
  */
 import { type Problem, PROBLEM_CODES } from '@flotilla/shared';
-import { callerOf, NoQuery } from '../../api/exchange.ts';
-import { addRoute } from '../../api/route.ts';
+import { callerOf } from '../../api/exchange.ts';
+import { routeGroup } from '../../api/route.ts';
 import { type Family, family, type Labels } from '../../metrics/exposition.ts';
 import type { Feature } from '../../node/feature.ts';
 import type { ReadonlyState } from '../../state-machine/index.ts';
@@ -25,9 +25,6 @@ declare module '../../node/feature-hooks.ts' {
     readonly recordedProblems?: (state: ReadonlyState) => readonly Problem[];
   }
 }
-
-const config = { role: 'viewer' } as const;
-const tags = ['observation'];
 
 export const problems: Feature = (node) => {
   let attached: ProblemMonitor | undefined;
@@ -53,21 +50,17 @@ export const problems: Feature = (node) => {
     problemsDigest: () => monitor()?.own().digest,
     metrics: () => [problemFamily(monitor()?.list().items ?? [])],
     routes(app) {
-      addRoute(
-        app,
-        'GET /v1/problems',
-        { config, schema: { tags, summary: 'List the current problems of the cluster', querystring: NoQuery } },
-        async (request) => (await monitor()?.refreshedList(callerOf(request))) ?? UNKNOWN,
-      );
-      addRoute(
-        app,
-        'GET /v1/problems/own',
-        {
-          config,
-          schema: { tags, summary: 'Internal: list the problems that only this node finds', querystring: NoQuery },
-        },
-        () => monitor()?.own() ?? NO_PROBLEMS,
-      );
+      const routes = routeGroup(app, node.api, 'observation');
+      routes.add('GET /v1/problems', {
+        summary: 'List the current problems of the cluster',
+        role: 'viewer',
+        handle: async (request) => (await monitor()?.refreshedList(callerOf(request))) ?? UNKNOWN,
+      });
+      routes.add('GET /v1/problems/own', {
+        summary: 'Internal: list the problems that only this node finds',
+        role: 'viewer',
+        handle: () => monitor()?.own() ?? NO_PROBLEMS,
+      });
     },
   };
 };

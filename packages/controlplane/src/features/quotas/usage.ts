@@ -9,7 +9,7 @@ import Type from 'typebox';
 import type { ApiContext } from '../../api/context.ts';
 import { callerOf } from '../../api/exchange.ts';
 import { fanOut } from '../../api/fan-out.ts';
-import { addRoute } from '../../api/route.ts';
+import { routeGroup } from '../../api/route.ts';
 import { peerErrors } from '../../api/peer-errors.ts';
 import type { Feature } from '../../node/feature.ts';
 import { LimitCatalog, type LimitDescription } from './limit-catalog.ts';
@@ -48,12 +48,11 @@ function usageRoutes(app: FastifyInstance, context: ApiContext, catalog: LimitCa
   // This route is for peers only, so it is not part of the OpenAPI document.
   app.get(OWN_PATH, { config, schema: { hide: true } }, (request) => ({ items: ownUsage(request) }));
 
-  const summary = 'List the rate limits, with their use on all nodes and the clients that exceed them';
-  addRoute(
-    app,
-    'GET /v1/rate-limits',
-    { config, schema: { tags: ['observation'], summary, querystring: RateLimitsQuery } },
-    async (request) => {
+  routeGroup(app, context, 'observation').add('GET /v1/rate-limits', {
+    summary: 'List the rate limits, with their use on all nodes and the clients that exceed them',
+    role: 'viewer',
+    querystring: RateLimitsQuery,
+    async handle(request) {
       // While the state is loading, an empty list would claim that there are no limits.
       context.refuseUnopened();
       const peers = await fanOut<{ items: Usage[] }>(context, request, { method: 'GET', path: OWN_PATH });
@@ -73,7 +72,7 @@ function usageRoutes(app: FastifyInstance, context: ApiContext, catalog: LimitCa
         nodes: peerErrors(context, peers),
       };
     },
-  );
+  });
 }
 
 function statusOf(limit: LimitDescription, usage: Usage, hasKeys: boolean): RateLimitStatus {

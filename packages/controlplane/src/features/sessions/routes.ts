@@ -4,8 +4,8 @@ import { closed } from '@flotilla/shared/schema';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import Type, { type Static } from 'typebox';
 import type { ApiContext } from '../../api/context.ts';
-import { commit, fresh, idParameter, list, NoQuery, originOf, ReadQuery } from '../../api/exchange.ts';
-import { addRoute } from '../../api/route.ts';
+import { commit, fresh, idParameter, list, originOf, ReadQuery } from '../../api/exchange.ts';
+import { routeGroup } from '../../api/route.ts';
 import { sessionKeyOf, sessionName } from '../../secrets/session-names.ts';
 import { PIN_PARTITIONS_COUNT, type ReadonlyState, SESSION_KEY_MAX_CHARS } from '../../state-machine/index.ts';
 import { openCursor, sealCursor } from './cursors.ts';
@@ -31,49 +31,38 @@ const SessionParameters = closed({
   }),
 });
 const LIMIT_DEFAULT = 100;
-const tags = ['sessions'];
 
 type SessionRef = Static<typeof SessionParameters>;
 
 export function sessionRoutes(app: FastifyInstance, context: ApiContext): void {
-  addRoute(
-    app,
-    'GET /v1/sessions',
-    { config: { role: 'viewer' }, schema: { tags, summary: 'List sticky sessions', querystring: SessionsQuery } },
-    (request, reply) => page(context, request, reply),
-  );
-  addRoute(
-    app,
-    'DELETE /v1/sessions',
-    {
-      config: { role: 'operator' },
-      schema: { tags, summary: 'Remove all sessions of a pool or a backend', querystring: ClearQuery },
-    },
-    (request) => clear(context, request),
-  );
-  addRoute(
-    app,
-    'GET /v1/sessions/:pool/:key',
-    {
-      config: { role: 'viewer' },
-      schema: { tags, summary: 'Get a session', params: SessionParameters, querystring: ReadQuery },
-    },
-    async (request, reply) => {
-      const { state } = await fresh(context, request, reply);
+  const routes = routeGroup(app, context, 'sessions');
+  routes.add('GET /v1/sessions', {
+    summary: 'List sticky sessions',
+    role: 'viewer',
+    querystring: SessionsQuery,
+    handle: (request, reply) => page(context, request, reply),
+  });
+  routes.add('DELETE /v1/sessions', {
+    summary: 'Remove all sessions of a pool or a backend',
+    role: 'operator',
+    querystring: ClearQuery,
+    handle: (request) => clear(context, request),
+  });
+  routes.read('GET /v1/sessions/:pool/:key', {
+    summary: 'Get a session',
+    params: SessionParameters,
+    handle({ state }, request) {
       const { pool, key } = request.params as SessionRef;
       const found = readSession(state, pool, storedKey(state, { pool, key }));
       if (found === null) throw new FlotillaError('NOT_FOUND', `pool ${pool} has no session ${key}`);
       return { ...found, key: sessionName(state, pool, found.key) };
     },
-  );
-  addRoute(
-    app,
-    'DELETE /v1/sessions/:pool/:key',
-    {
-      config: { role: 'operator' },
-      schema: { tags, summary: 'Remove a session', params: SessionParameters, querystring: NoQuery },
-    },
-    async (request, reply) => {
+  });
+  routes.add('DELETE /v1/sessions/:pool/:key', {
+    summary: 'Remove a session',
+    role: 'operator',
+    params: SessionParameters,
+    async handle(request, reply) {
       const { pool, key } = request.params as SessionRef;
       const session = storedKey(context.host().state, { pool, key });
       try {
@@ -84,7 +73,7 @@ export function sessionRoutes(app: FastifyInstance, context: ApiContext): void {
         throw new FlotillaError('NOT_FOUND', `pool ${pool} has no session ${key}`);
       }
     },
-  );
+  });
 }
 
 /** Accepts a display name, the key that the backend has issued, or the value that the client sends. */

@@ -4,8 +4,8 @@ import { closed } from '@flotilla/shared/schema';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import Type from 'typebox';
 import type { ApiContext } from '../../api/context.ts';
-import { ForceQuery, idParameter, NoQuery, originOf } from '../../api/exchange.ts';
-import { addRoute } from '../../api/route.ts';
+import { ForceQuery, idParameter, originOf } from '../../api/exchange.ts';
+import { routeGroup } from '../../api/route.ts';
 import type { Knowledge } from './knowledge.ts';
 import { REASON_MAX_CHARS } from './limits.ts';
 import type { SiteDrain } from './state/index.ts';
@@ -18,7 +18,6 @@ interface SitesContext {
   readonly watcher: () => SiteWatcher | null;
 }
 
-const tags = ['steering'];
 const params = closed({ name: idParameter });
 const DrainBody = closed({
   reason: Type.Optional(
@@ -31,59 +30,41 @@ const DrainBody = closed({
 });
 
 export function siteRoutes(app: FastifyInstance, context: SitesContext): void {
-  addRoute(
-    app,
-    'GET /v1/sites',
-    {
-      config: { role: 'viewer' },
-      schema: { tags, summary: 'Show the locations and their names, as this node sees them', querystring: NoQuery },
-    },
-    async () => {
+  const routes = routeGroup(app, context.api, 'steering');
+  routes.add('GET /v1/sites', {
+    summary: 'Show the locations and their names, as this node sees them',
+    role: 'viewer',
+    async handle() {
       context.api.refuseUnopened();
       const watcher = context.watcher();
       if (watcher?.verdicts === null) await watcher.refresh();
       return sitesStatus(watcher, context.api.nodeId);
     },
-  );
-  addRoute(
-    app,
-    'PUT /v1/sites/:name/drain',
-    {
-      config: { role: 'operator' },
-      schema: {
-        tags,
-        summary: 'Take a location out of the DNS answers of all locations',
-        params,
-        querystring: ForceQuery,
-        body: DrainBody,
-      },
-      preValidation: (request, _reply, done) => {
-        request.body ??= {};
-        done();
-      },
+  });
+  routes.add('PUT /v1/sites/:name/drain', {
+    summary: 'Take a location out of the DNS answers of all locations',
+    role: 'operator',
+    params,
+    querystring: ForceQuery,
+    body: DrainBody,
+    preValidation: (request, _reply, done) => {
+      request.body ??= {};
+      done();
     },
-    (request) => drainSite(context, request),
-  );
-  addRoute(
-    app,
-    'DELETE /v1/sites/:name/drain',
-    {
-      config: { role: 'operator' },
-      schema: {
-        tags,
-        summary: 'Return a drained location to the DNS answers of all locations',
-        params,
-        querystring: NoQuery,
-      },
-    },
-    async (request) => {
+    handle: (request) => drainSite(context, request),
+  });
+  routes.add('DELETE /v1/sites/:name/drain', {
+    summary: 'Return a drained location to the DNS answers of all locations',
+    role: 'operator',
+    params,
+    async handle(request) {
       const change = await prepare(context, request);
       const changed = change.isDrained();
       // It is recorded in any case, so that it also ends a drain at a site that cannot be reached now.
       await change.record({ isDrained: false, reason: '' });
       return { site: change.site, changed };
     },
-  );
+  });
 }
 
 async function drainSite(context: SitesContext, request: FastifyRequest) {

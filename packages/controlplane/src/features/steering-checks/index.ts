@@ -16,8 +16,8 @@ import { closed, ERRORS_MAX_COUNT, oneOf, orNull } from '@flotilla/shared/schema
 import type { FastifyRequest } from 'fastify';
 import Type from 'typebox';
 import type { ApiContext } from '../../api/context.ts';
-import { callerOf, idParameter, NoQuery, type WriteParameters } from '../../api/exchange.ts';
-import { addRoute } from '../../api/route.ts';
+import { callerOf, idParameter, type WriteParameters } from '../../api/exchange.ts';
+import { routeGroup } from '../../api/route.ts';
 import type { Draft } from '../../host/cluster-host.ts';
 import type { Feature } from '../../node/feature.ts';
 import { steeringOf } from '../configuration/state/index.ts';
@@ -43,7 +43,6 @@ const NeedsBody = closed({
     { maxItems: 4_096 },
   ),
 });
-const tags = ['steering'];
 
 export const steeringChecks: Feature = ({ api, links }) => {
   const check: CheckSteering = links.checkSteering ?? ((needs) => Promise.resolve(needs.map(() => null)));
@@ -51,29 +50,19 @@ export const steeringChecks: Feature = ({ api, links }) => {
   let shortLease: ReturnType<CheckSteering> | undefined;
   return {
     routes(app) {
-      addRoute(
-        app,
-        'POST /v1/steering/check',
-        {
-          config: { role: 'admin' },
-          schema: { tags, summary: 'Internal: test this machine for steering', querystring: NoQuery, body: NeedsBody },
-        },
-        async (request) => ({ problems: await check((request.body as { needs: SteeringNeed[] }).needs) }),
-      );
-      addRoute(
-        app,
-        'GET /v1/steering/short-lease',
-        {
-          config: { role: 'viewer' },
-          schema: {
-            tags,
-            summary: 'Test whether a node can enforce a leaseMs below 1500',
-            querystring: closed({
-              node: Type.Optional({ ...idParameter, description: 'A member to test instead of this node.' }),
-            }),
-          },
-        },
-        async (request) => {
+      const routes = routeGroup(app, api, 'steering');
+      routes.add('POST /v1/steering/check', {
+        summary: 'Internal: test this machine for steering',
+        body: NeedsBody,
+        handle: async (request) => ({ problems: await check((request.body as { needs: SteeringNeed[] }).needs) }),
+      });
+      routes.add('GET /v1/steering/short-lease', {
+        summary: 'Test whether a node can enforce a leaseMs below 1500',
+        role: 'viewer',
+        querystring: closed({
+          node: Type.Optional({ ...idParameter, description: 'A member to test instead of this node.' }),
+        }),
+        async handle(request) {
           const { node = api.nodeId } = request.query as { node?: string };
           const call = { path: '/v1/steering/short-lease', caller: callerOf(request), timeoutMs: CHECK_TIMEOUT_MS };
           if (node !== api.nodeId)
@@ -83,7 +72,7 @@ export const steeringChecks: Feature = ({ api, links }) => {
           shortLease ??= check([{ kind: 'short-lease' }]).finally(() => (shortLease = undefined));
           return { problem: (await shortLease)[0]?.message ?? null };
         },
-      );
+      });
     },
     checkChange: (request, draft) => checkChange({ api, check, request }, draft),
   };

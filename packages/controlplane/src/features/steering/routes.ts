@@ -8,8 +8,8 @@ import { closed } from '@flotilla/shared/schema';
 import type { FastifyInstance } from 'fastify';
 import Type from 'typebox';
 import type { ApiContext } from '../../api/context.ts';
-import { callerOf, fresh, idParameter, NoQuery, ReadQuery } from '../../api/exchange.ts';
-import { addRoute } from '../../api/route.ts';
+import { callerOf, idParameter } from '../../api/exchange.ts';
+import { routeGroup } from '../../api/route.ts';
 import type { Caller } from '../../rpc/delegated-call.ts';
 import { NO_OVERLAY } from './dns/endpoints.ts';
 import { FAILING_NODES_PATH } from './dns/failing-nodes.ts';
@@ -31,24 +31,14 @@ const FlowTableQuery = closed({
     description: 'Identifies a listener and an IP family.',
   }),
 });
-const tags = ['steering'];
 const OWN_PATH = '/v1/steering/own';
 const OWN_TIMEOUT_MS = 1_000;
 
 export function steeringRoutes(app: FastifyInstance, context: SteeringContext): void {
-  addRoute(
-    app,
-    'GET /v1/steering',
-    {
-      config: { role: 'viewer' },
-      schema: {
-        tags,
-        summary: 'Show the holders of virtual addresses, the BGP sessions and the current DNS answers',
-        querystring: ReadQuery,
-      },
-    },
-    async (request, reply) => {
-      const { state } = await fresh(context, request, reply);
+  const routes = routeGroup(app, context, 'steering');
+  routes.read('GET /v1/steering', {
+    summary: 'Show the holders of virtual addresses, the BGP sessions and the current DNS answers',
+    async handle({ state }, request) {
       const steering = context.steering();
       const sessions = (steering?.status?.neighbors ?? []).map((neighbor) => ({ node: context.nodeId, ...neighbor }));
       const status = { ...steeringStatus(state, steering?.dns.overlay ?? NO_OVERLAY), sessions };
@@ -57,32 +47,21 @@ export function steeringRoutes(app: FastifyInstance, context: SteeringContext): 
       const addresses = status.addresses.map((stored) => observedPlacement(stored, observations));
       return { ...status, addresses, isObserved: true };
     },
-  );
-  addRoute(
-    app,
-    'GET /v1/steering/own',
-    {
-      config: { role: 'viewer' },
-      schema: { tags, summary: "Internal: get the virtual addresses on this node's machine", querystring: NoQuery },
-    },
-    () => ({ items: ownAddresses(context) }),
-  );
-  addRoute(
-    app,
-    'GET /v1/steering/memory',
-    {
-      config: { role: 'viewer' },
-      schema: {
-        tags,
-        summary: 'Internal: get the flow table, the connections that the kernel tracks because backends changed',
-        querystring: FlowTableQuery,
-      },
-    },
-    async (request) => {
+  });
+  routes.add('GET /v1/steering/own', {
+    summary: "Internal: get the virtual addresses on this node's machine",
+    role: 'viewer',
+    handle: () => ({ items: ownAddresses(context) }),
+  });
+  routes.add('GET /v1/steering/memory', {
+    summary: 'Internal: get the flow table, the connections that the kernel tracks because backends changed',
+    role: 'viewer',
+    querystring: FlowTableQuery,
+    async handle(request) {
       const { service } = request.query as { service: string };
       return { memory: await (context.steering()?.flowTable(service) ?? 'silent') };
     },
-  );
+  });
   // The route is for peers only, so it is not part of the OpenAPI document.
   app.get(FAILING_NODES_PATH, { config: { role: 'viewer' }, schema: { hide: true } }, () => {
     const steering = context.steering();
@@ -91,18 +70,11 @@ export function steeringRoutes(app: FastifyInstance, context: SteeringContext): 
   });
   // This route needs no API token. The caller authenticates with a secret whose hash is in the replicated state, and
   // can release only that node's addresses.
-  addRoute(
-    app,
-    'POST /v1/steering/leave',
-    {
-      schema: {
-        tags,
-        summary: 'Internal: release the addresses of a dead node',
-        querystring: NoQuery,
-        body: LeaveBody,
-      },
-    },
-    async (request) => {
+  routes.add('POST /v1/steering/leave', {
+    summary: 'Internal: release the addresses of a dead node',
+    role: 'public',
+    body: LeaveBody,
+    async handle(request) {
       const { node, session, secret } = request.body as { node: string; session: string; secret: string };
       const host = context.host();
       const known = host.state.steerers.get(node);
@@ -113,7 +85,7 @@ export function steeringRoutes(app: FastifyInstance, context: SteeringContext): 
       await host.proposeOwn({ type: 'steerer.leave', id: node, session });
       return { node, left: true };
     },
-  );
+  });
 }
 
 function ownAddresses(context: SteeringContext): OwnAddress[] {

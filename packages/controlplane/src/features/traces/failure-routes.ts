@@ -6,7 +6,7 @@ import Type from 'typebox';
 import type { ApiContext } from '../../api/context.ts';
 import { fanOut, type PeerResult } from '../../api/fan-out.ts';
 import { JOURNAL_PARAMETERS, timeOf } from '../../api/journal-query.ts';
-import { addRoute } from '../../api/route.ts';
+import { routeGroup } from '../../api/route.ts';
 import { type FailureFilter, type FailureLog, type FailureLogs, isInPeriod } from './failure-log.ts';
 import { peerErrors } from '../../api/peer-errors.ts';
 import { FAILURES_KEPT_COUNT, FAILURES_SHOWN_COUNT, FAILURES_SHOWN_MAX_COUNT } from './limits.ts';
@@ -38,18 +38,11 @@ type Query = Type.Static<typeof FailuresQuery>;
 type Failures = ApiResponse<'GET /v1/failures'>;
 
 export function failureRoutes(app: FastifyInstance, context: ApiContext, logs: FailureLogs): void {
-  addRoute(
-    app,
-    'GET /v1/failures',
-    {
-      config: { role: 'operator' },
-      schema: {
-        tags: ['observation'],
-        summary: 'Search recent failures on all nodes, newest first',
-        querystring: FailuresQuery,
-      },
-    },
-    async (request) => {
+  routeGroup(app, context, 'observation').add('GET /v1/failures', {
+    summary: 'Search recent failures on all nodes, newest first',
+    role: 'operator',
+    querystring: FailuresQuery,
+    async handle(request) {
       const { limit = FAILURES_SHOWN_COUNT, here = false, since, until, apps, ...fields } = request.query as Query;
       const own = apps === undefined ? undefined : new Holdings(context.host().state, { apps: apps.split(',') });
       const accepts = own && (({ access, time }: FailedRequest) => own.hasRequest(access, Date.parse(time)));
@@ -71,7 +64,7 @@ export function failureRoutes(app: FastifyInstance, context: ApiContext, logs: F
         nodes: here ? [] : peerErrors(context, others),
       };
     },
-  );
+  });
 }
 
 /** Versions up to 0.6.0 reject `since` and `until`. They are asked again without them, so the caller must filter. */

@@ -8,9 +8,8 @@ import { closed, isCidr } from '@flotilla/shared/schema';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import Type from 'typebox';
 import type { ApiContext } from '../../api/context.ts';
-import { NoQuery } from '../../api/exchange.ts';
 import { fanOut, type PeerResult } from '../../api/fan-out.ts';
-import { addRoute } from '../../api/route.ts';
+import { routeGroup } from '../../api/route.ts';
 import { matchesAny, outOfScope } from '../tokens/index.ts';
 import { APPS_FIELD } from './apps-field.ts';
 import { TRACE_DEFAULT_SECONDS, TRACE_MAX_SECONDS } from './limits.ts';
@@ -47,63 +46,45 @@ const StartBody = closed({
     Type.Integer({ minimum: 1, maximum: TRACE_MAX_SECONDS, description: `Default: ${TRACE_DEFAULT_SECONDS}.` }),
   ),
 });
-const tags = ['observation'];
 
 export function traceRoutes(app: FastifyInstance, context: TraceContext): void {
-  const role = 'operator';
-  addRoute(
-    app,
-    'POST /v1/traces',
-    {
-      config: { role },
-      schema: { tags, summary: 'Start tracing requests on all nodes', querystring: HereQuery, body: StartBody },
-    },
-    async (request) => {
+  const routes = routeGroup(app, context, 'observation');
+  routes.add('POST /v1/traces', {
+    summary: 'Start tracing requests on all nodes',
+    role: 'operator',
+    querystring: HereQuery,
+    body: StartBody,
+    async handle(request) {
       const terms = parseTerms(request.body as Partial<TraceTerms>);
       const call = { method: 'POST', path: '/v1/traces?here=true', body: terms } as const;
       const own = context.traces.start(terms);
       return { ...own, nodes: nodesOf(await callPeers(context, request, call)) };
     },
-  );
-  addRoute(
-    app,
-    'GET /v1/traces',
-    { config: { role }, schema: { tags, summary: 'List the traces on this node', querystring: NoQuery } },
-    (request) => ({ items: context.traces.list().filter((trace) => maySee(request, trace)) }),
-  );
-  addRoute(
-    app,
-    'GET /v1/traces/:id',
-    {
-      config: { role },
-      schema: {
-        tags,
-        summary: 'Show the requests of a trace, from all nodes',
-        params: IdParameters,
-        querystring: ReadQuery,
-      },
-    },
-    (request) => read(context, request),
-  );
-  addRoute(
-    app,
-    'POST /v1/traces/:id/end',
-    {
-      config: { role },
-      schema: {
-        tags,
-        summary: 'End a trace; its recorded requests are kept',
-        params: IdParameters,
-        querystring: HereQuery,
-      },
-    },
-    async (request) => {
+  });
+  routes.add('GET /v1/traces', {
+    summary: 'List the traces on this node',
+    role: 'operator',
+    handle: (request) => ({ items: context.traces.list().filter((trace) => maySee(request, trace)) }),
+  });
+  routes.add('GET /v1/traces/:id', {
+    summary: 'Show the requests of a trace, from all nodes',
+    role: 'operator',
+    params: IdParameters,
+    querystring: ReadQuery,
+    handle: (request) => read(context, request),
+  });
+  routes.add('POST /v1/traces/:id/end', {
+    summary: 'End a trace; its recorded requests are kept',
+    role: 'operator',
+    params: IdParameters,
+    querystring: HereQuery,
+    async handle(request) {
       const { id } = request.params as { id: string };
       if (request.caller?.scope !== undefined) await read(context, request);
       const results = await callPeers(context, request, { method: 'POST', path: `/v1/traces/${id}/end?here=true` });
       return { ...context.traces.end(id), nodes: nodesOf(results) };
     },
-  );
+  });
 }
 
 function parseTerms(given: Partial<TraceTerms>): TraceTerms {

@@ -4,7 +4,7 @@ import type { FastifyInstance, FastifyRequest } from 'fastify';
 import type { ApiContext } from '../../api/context.ts';
 import { callerOf, ReadQuery } from '../../api/exchange.ts';
 import { fanOut, type PeerResult } from '../../api/fan-out.ts';
-import { addRoute } from '../../api/route.ts';
+import { routeGroup } from '../../api/route.ts';
 import { peerErrors } from '../../api/peer-errors.ts';
 import { currentView, isNodeTraffic } from './current-view.ts';
 import { SERIES_PEER_TIMEOUT_MS } from './limits.ts';
@@ -19,35 +19,36 @@ const NOT_MEASURED = 'its proxy threads do not report their counters';
 
 type Loads = ApiResponse<'GET /v1/load'>;
 
-const tags = ['observation'];
-const config = { role: 'viewer' } as const;
-
 /** `measure` returns null if the traffic of this node is unknown. */
 export function currentTrafficRoutes(
   app: FastifyInstance,
   context: ApiContext,
   measure: () => Promise<NodeTraffic | null>,
 ): void {
+  const routes = routeGroup(app, context, 'observation');
   const own = shared(measure);
   const cluster = shared(async (request: FastifyRequest) =>
     JSON.stringify(await clusterTraffic(context, request, own())),
   );
-  const summary =
-    'Traffic of about the last 10 seconds on each listener, route, pool and backend, summed over all nodes';
-  addRoute(app, 'GET /v1/traffic', { config, schema: { tags, summary, querystring: ReadQuery } }, (request, reply) => {
-    void reply.type('application/json; charset=utf-8');
-    return cluster(request);
+  routes.add('GET /v1/traffic', {
+    summary: 'Traffic of about the last 10 seconds on each listener, route, pool and backend, summed over all nodes',
+    role: 'viewer',
+    querystring: ReadQuery,
+    handle(request, reply) {
+      void reply.type('application/json; charset=utf-8');
+      return cluster(request);
+    },
   });
-  addRoute(
-    app,
-    'GET /v1/traffic/own',
-    { config, schema: { tags, summary: 'Current traffic of this node, for calls between nodes' } },
-    async () => {
+  routes.add('GET /v1/traffic/own', {
+    summary: 'Current traffic of this node, for calls between nodes',
+    role: 'viewer',
+    querystring: null,
+    async handle() {
       const traffic = await own();
       if (traffic === null) throw new FlotillaError('UNREACHABLE', NOT_MEASURED);
       return traffic;
     },
-  );
+  });
 }
 
 async function clusterTraffic(

@@ -6,21 +6,12 @@ import Type from 'typebox';
 import { idParameter } from '../../api/exchange.ts';
 import { fanOut } from '../../api/fan-out.ts';
 import { peerErrors } from '../../api/peer-errors.ts';
-import { addRoute } from '../../api/route.ts';
+import { routeGroup } from '../../api/route.ts';
 import type { NodeServices } from '../../node/feature.ts';
 import { SERIES_COLLECT_MS, SERIES_PEER_TIMEOUT_MS } from './limits.ts';
 
 type NodeOutcomes = PoolOutcomes['nodes'][number];
 type Counts = Record<string, number>;
-
-const schema = {
-  tags: ['observation'],
-  summary: 'How the attempts at each backend of a pool have ended, on each node',
-  params: closed({ name: idParameter }),
-  querystring: closed({
-    here: Type.Optional(Type.Boolean({ description: 'Only this node; for calls between nodes.' })),
-  }),
-};
 
 /** Returns the counts of this node for a pool. `stats` is null if a proxy thread has not responded. */
 export function ownOutcomes(id: string, stats: readonly ProxyStats[] | null, pool: string): NodeOutcomes {
@@ -31,23 +22,31 @@ export function ownOutcomes(id: string, stats: readonly ProxyStats[] | null, poo
 export function outcomeRoutes(app: FastifyInstance, { api: context, gate, publisher }: NodeServices): void {
   const own = async (pool: string) => ownOutcomes(context.nodeId, await publisher.collectAll(SERIES_COLLECT_MS), pool);
 
-  addRoute(app, 'GET /v1/pools/:name/outcomes', { config: { role: 'viewer' }, schema }, async (request) => {
-    const { name } = request.params as { readonly name: string };
-    // A peer may not have applied the change that created the pool yet.
-    if ((request.query as { readonly here?: boolean }).here === true) return { nodes: [await own(name)] };
-    if (gate.member?.host.state.pools.has(name) === false)
-      throw new FlotillaError('NOT_FOUND', `pool ${name} does not exist`);
-    const path = `/v1/pools/${name}/outcomes?here=true`;
-    const [local, results] = await Promise.all([
-      own(name),
-      fanOut<Partial<PoolOutcomes>>(context, request, { method: 'GET', path, timeoutMs: SERIES_PEER_TIMEOUT_MS }),
-    ]);
-    const peers = peerErrors(context, results).map(({ id, error }) => {
-      const reported = results.find((result) => result.id === id)?.response?.nodes?.[0];
-      return reported?.id === id ? reported : { id, error: error ?? 'unknown response', backends: [] };
-    });
-    const witnesses = new Set(context.views.members().flatMap(({ id, witness }) => (witness ? [id] : [])));
-    return { nodes: [local, ...peers].filter(({ id }) => !witnesses.has(id)) };
+  routeGroup(app, context, 'observation').add('GET /v1/pools/:name/outcomes', {
+    summary: 'How the attempts at each backend of a pool have ended, on each node',
+    role: 'viewer',
+    params: closed({ name: idParameter }),
+    querystring: closed({
+      here: Type.Optional(Type.Boolean({ description: 'Only this node; for calls between nodes.' })),
+    }),
+    async handle(request) {
+      const { name } = request.params as { readonly name: string };
+      // A peer may not have applied the change that created the pool yet.
+      if ((request.query as { readonly here?: boolean }).here === true) return { nodes: [await own(name)] };
+      if (gate.member?.host.state.pools.has(name) === false)
+        throw new FlotillaError('NOT_FOUND', `pool ${name} does not exist`);
+      const path = `/v1/pools/${name}/outcomes?here=true`;
+      const [local, results] = await Promise.all([
+        own(name),
+        fanOut<Partial<PoolOutcomes>>(context, request, { method: 'GET', path, timeoutMs: SERIES_PEER_TIMEOUT_MS }),
+      ]);
+      const peers = peerErrors(context, results).map(({ id, error }) => {
+        const reported = results.find((result) => result.id === id)?.response?.nodes?.[0];
+        return reported?.id === id ? reported : { id, error: error ?? 'unknown response', backends: [] };
+      });
+      const witnesses = new Set(context.views.members().flatMap(({ id, witness }) => (witness ? [id] : [])));
+      return { nodes: [local, ...peers].filter(({ id }) => !witnesses.has(id)) };
+    },
   });
 }
 

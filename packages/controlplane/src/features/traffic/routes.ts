@@ -9,7 +9,7 @@ import Type, { type Static } from 'typebox';
 import type { ApiContext } from '../../api/context.ts';
 import { idParameter } from '../../api/exchange.ts';
 import { fanOut } from '../../api/fan-out.ts';
-import { addRoute } from '../../api/route.ts';
+import { routeGroup } from '../../api/route.ts';
 import { SERIES_STEP_MS } from '../../limits.ts';
 import {
   SERIES_PEER_TIMEOUT_MS,
@@ -54,45 +54,31 @@ const RankingQuery = closed(scope);
 type SeriesParameters = Static<typeof SeriesQuery>;
 
 const GET = { method: 'GET', timeoutMs: SERIES_PEER_TIMEOUT_MS } as const;
-const tags = ['observation'];
-const role = 'viewer';
 
 export function seriesRoutes(app: FastifyInstance, context: TrafficContext): void {
-  addRoute(
-    app,
-    'GET /v1/series',
-    {
-      config: { role },
-      schema: {
-        tags,
-        summary:
-          'Traffic of the last 15 minutes in steps of `stepMs`: for the cluster, each node and the busiest backends. `requests` and `errors` are per second; `null` means unknown',
-        querystring: SeriesQuery,
-      },
-    },
-    (request) => seriesOf(context, request),
-  );
-  addRoute(
-    app,
-    'GET /v1/series/own',
-    {
-      config: { role },
-      schema: { tags, summary: 'Samples of this node, for calls between nodes', querystring: OwnQuery },
-    },
-    (request) => {
+  const routes = routeGroup(app, context, 'observation');
+  routes.add('GET /v1/series', {
+    summary:
+      'Traffic of the last 15 minutes in steps of `stepMs`: for the cluster, each node and the busiest backends. `requests` and `errors` are per second; `null` means unknown',
+    role: 'viewer',
+    querystring: SeriesQuery,
+    handle: (request) => seriesOf(context, request),
+  });
+  routes.add('GET /v1/series/own', {
+    summary: 'Samples of this node, for calls between nodes',
+    role: 'viewer',
+    querystring: OwnQuery,
+    handle(request) {
       const { show: shown = [], ...query } = request.query as Static<typeof OwnQuery>;
       return context.series.store.read({ ...query, shown: [shown].flat() });
     },
-  );
-  addRoute(
-    app,
-    'GET /v1/series/ranking',
-    {
-      config: { role },
-      schema: { tags, summary: 'Backends of this node by traffic, for calls between nodes', querystring: RankingQuery },
-    },
-    (request) => ({ items: context.series.store.ranking(request.query as SeriesScope) }),
-  );
+  });
+  routes.add('GET /v1/series/ranking', {
+    summary: 'Backends of this node by traffic, for calls between nodes',
+    role: 'viewer',
+    querystring: RankingQuery,
+    handle: (request) => ({ items: context.series.store.ranking(request.query as SeriesScope) }),
+  });
 }
 
 async function seriesOf(context: TrafficContext, request: FastifyRequest): Promise<TrafficSeries> {

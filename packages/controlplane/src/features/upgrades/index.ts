@@ -4,8 +4,8 @@
  */
 import { HOLDABLE_VERSIONS } from '@flotilla/shared';
 import { closed, oneOf } from '@flotilla/shared/schema';
-import { fresh, NoQuery, originOf, ReadQuery } from '../../api/exchange.ts';
-import { addRoute } from '../../api/route.ts';
+import { originOf } from '../../api/exchange.ts';
+import { routeGroup } from '../../api/route.ts';
 import type { Feature } from '../../node/feature.ts';
 import { findingOf } from '../../node/finding.ts';
 import { holdWarning, settingWarning, upgradeView } from './hold.ts';
@@ -13,7 +13,6 @@ import { finishUpgrade, holdUpgrade, renewHold } from './operations.ts';
 
 export { announcedRelease } from './hold.ts';
 
-const tags = ['cluster'];
 const HoldBody = closed({
   version: oneOf([...HOLDABLE_VERSIONS.keys()], 'The version to which nodes must be able to return.'),
 });
@@ -37,38 +36,27 @@ export const upgrades: Feature = ({ api, settings, log }) => ({
     return { nodeTasks: [maintainHold] };
   },
   routes(app) {
-    addRoute(
-      app,
-      'GET /v1/upgrade',
-      {
-        config: { role: 'viewer' },
-        schema: { tags, summary: 'Get the feature level and its hold', querystring: ReadQuery },
-      },
-      async (request, reply) => upgradeView((await fresh(api, request, reply)).state, settings),
-    );
-    addRoute(
-      app,
-      'POST /v1/upgrade/hold',
-      {
-        config: { role: 'operator' },
-        schema: { tags, summary: 'Hold the feature level; 409 if it has risen', querystring: NoQuery, body: HoldBody },
-      },
-      async (request) => {
+    const routes = routeGroup(app, api, 'cluster');
+    routes.read('GET /v1/upgrade', {
+      summary: 'Get the feature level and its hold',
+      handle: (host) => upgradeView(host.state, settings),
+    });
+    routes.add('POST /v1/upgrade/hold', {
+      summary: 'Hold the feature level; 409 if it has risen',
+      role: 'operator',
+      body: HoldBody,
+      async handle(request) {
         await holdUpgrade(api.host(), settings, (request.body as { version: string }).version, originOf(request));
         return upgradeView(api.host().state, settings);
       },
-    );
-    addRoute(
-      app,
-      'POST /v1/upgrade/finish',
-      {
-        config: { role: 'operator' },
-        schema: { tags, summary: 'End the hold and raise the feature level', querystring: NoQuery },
-      },
-      async (request) => {
+    });
+    routes.add('POST /v1/upgrade/finish', {
+      summary: 'End the hold and raise the feature level',
+      role: 'operator',
+      async handle(request) {
         await finishUpgrade(api.host(), settings, originOf(request));
         return upgradeView(api.host().state, settings);
       },
-    );
+    });
   },
 });

@@ -6,32 +6,26 @@
 import type { ApiResponse } from '@flotilla/shared';
 import { closed } from '@flotilla/shared/schema';
 import Type from 'typebox';
-import { callerOf, idParameter, NoQuery } from '../../api/exchange.ts';
-import { addRoute } from '../../api/route.ts';
+import { callerOf, idParameter } from '../../api/exchange.ts';
+import { routeGroup } from '../../api/route.ts';
 import type { Feature } from '../../node/feature.ts';
 import { whileConfigured } from '../../node/while-configured.ts';
 import { singleAddresses } from '../steering/state/index.ts';
 import type { Visits } from './visits.ts';
 
 const STANDBYS_TIMEOUT_MS = 6_000;
-const STANDBYS_SCHEMA = {
-  tags: ['steering'],
-  summary:
-    "Internal: visit the standbys of a node's virtual addresses, and make those with a closed port the last choice",
-  querystring: NoQuery,
-  body: closed({ node: Type.Optional(idParameter) }),
-};
 
 export const visits: Feature = (node) => {
   let attached: Visits | undefined;
   node.publisher.subscribe({ onArrival: (arrival) => attached?.holder.noteArrival(arrival, performance.now()) });
   return {
     routes: (app) =>
-      addRoute(
-        app,
-        'POST /v1/steering/standbys',
-        { config: { role: 'operator' }, schema: STANDBYS_SCHEMA },
-        async (request) => {
+      routeGroup(app, node.api, 'steering').add('POST /v1/steering/standbys', {
+        summary:
+          "Internal: visit the standbys of a node's virtual addresses, and make those with a closed port the last choice",
+        role: 'operator',
+        body: closed({ node: Type.Optional(idParameter) }),
+        async handle(request) {
           const body = request.body as { node?: string };
           if (body.node === undefined || body.node === node.api.nodeId)
             return { items: (await attached?.checkStandbys()) ?? [] };
@@ -46,7 +40,7 @@ export const visits: Feature = (node) => {
             method: 'POST',
           })) as ApiResponse<'POST /v1/steering/standbys'>;
         },
-      ),
+      }),
     attach: (member) =>
       whileConfigured(member, {
         when: (state) => attached?.hasAddresses === true || singleAddresses(state).length > 0,
