@@ -72,7 +72,7 @@ export function apiCommand(name: string, description: string): ApiCommand {
 export function withSubcommands(parent: ApiCommand, ...subcommands: readonly Command[]): ApiCommand {
   for (const subcommand of subcommands) parent.addCommand(subcommand);
   // Those before it count too. If --server were ignored there, the request would go to another cluster.
-  return parent.enablePositionalOptions().hook('preSubcommand', (_parent, subcommand) => {
+  return parent.enablePositionalOptions().hook('preSubcommand', (_command, subcommand) => {
     for (const [name, value] of Object.entries(parent.opts<Record<string, unknown>>()))
       if (parent.getOptionValueSource(name) === 'cli') subcommand.setOptionValueWithSource(name, value, 'cli');
   });

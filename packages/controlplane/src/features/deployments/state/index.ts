@@ -18,7 +18,7 @@ import {
 } from './records.ts';
 import type { DeploymentsTables } from './tables.ts';
 
-export { routesUsing, viewOf } from './reads.ts';
+export { viewOf } from './reads.ts';
 export type { DeploymentRow } from './tables.ts';
 
 const level = LEVEL_OF.deployments;
