@@ -1,5 +1,6 @@
 /** Finds the page that shows what the next command of a problem would. */
 import type { Problem } from '@flotilla/shared/problems';
+import type { ClusterState } from './state.ts';
 
 type Link = readonly [page: string, parameters?: Readonly<Record<string, string | undefined>>];
 
@@ -21,8 +22,14 @@ const PAGES: Readonly<Record<string, string>> = {
 export const poolOf = ({ code, subject }: Pick<Problem, 'code' | 'subject'>): string | undefined =>
   /^(pool|backend|discovery|deployment)-/.test(code) ? subject.split('/')[0] : undefined;
 
-export function nextPage(problem: Pick<Problem, 'code' | 'subject' | 'next'>): Link {
+export function nextPage(
+  problem: Pick<Problem, 'code' | 'subject' | 'next'>,
+  { role, apps }: Pick<ClusterState, 'role' | 'apps'>,
+): Link {
   const [, command = '', option, value] = problem.next.split(' ');
+  // A viewer may not see the requests of clients.
+  if ((command === 'failures' || command === 'top') && role === 'viewer' && apps === undefined)
+    return ['backends', { pool: option === '--pool' ? value : poolOf(problem) }];
   if (command === 'failures') return ['failures', option === undefined ? {} : { [option.slice(2)]: value }];
   const page = PAGES[command];
   if (page !== undefined) return [page];

@@ -4,7 +4,7 @@ import { useEffect, useState } from 'preact/hooks';
 import { errorText } from '../api/client.ts';
 import { usePoll } from '../api/poll.ts';
 import { nextPage } from '../cluster/next-step.ts';
-import type { ClusterState } from '../cluster/state.ts';
+import { type ClusterState, useCluster } from '../cluster/state.ts';
 import { SEVERITY_TONES, type Summary, summary } from '../cluster/summary.ts';
 import { count, figure } from '../ui/format.ts';
 import { Sign, Time } from '../ui/labels.tsx';
@@ -16,6 +16,7 @@ const labelOf = ({ severity, summary: text }: Problem): string => (severity === 
 
 function ProblemItem({ problem, isInTitle }: { problem: Problem; isInTitle: boolean }) {
   const { severity, effect, since, next } = problem;
+  const cluster = useCluster();
   return (
     <li>
       {!isInTitle && (
@@ -27,7 +28,7 @@ function ProblemItem({ problem, isInTitle }: { problem: Problem; isInTitle: bool
       )}
       <p class="problem-facts">
         {effect} Since <Time ms={Date.parse(since)} />. Next:{' '}
-        <a href={href(...nextPage(problem))}>
+        <a href={href(...nextPage(problem, cluster))}>
           <code>{next}</code>
         </a>
       </p>

@@ -97,20 +97,23 @@ const Release = ({ revision, at, author, isEdited, deployment }: AppRow) => (
   </>
 );
 
-const Problems = ({ problems }: AppRow) => (
-  <>
-    {problems.slice(0, SHOWN_PROBLEMS_COUNT).map((problem) => (
-      <div key={problem.id} class="apps-line">
-        <Sign tone={SEVERITY_TONES[problem.severity]} />
-        <span class="visually-hidden">{problem.severity}: </span>
-        <a href={href(...nextPage(problem))}>
-          <bdi>{withBackendNames(problem.summary)}</bdi>
-        </a>
-      </div>
-    ))}
-    <More total={problems.length} shown={SHOWN_PROBLEMS_COUNT} />
-  </>
-);
+function Problems({ problems }: AppRow) {
+  const cluster = useCluster();
+  return (
+    <>
+      {problems.slice(0, SHOWN_PROBLEMS_COUNT).map((problem) => (
+        <div key={problem.id} class="apps-line">
+          <Sign tone={SEVERITY_TONES[problem.severity]} />
+          <span class="visually-hidden">{problem.severity}: </span>
+          <a href={href(...nextPage(problem, cluster))}>
+            <bdi>{withBackendNames(problem.summary)}</bdi>
+          </a>
+        </div>
+      ))}
+      <More total={problems.length} shown={SHOWN_PROBLEMS_COUNT} />
+    </>
+  );
+}
 
 const columnsFor = (knowsAllProblems: boolean): Column<AppRow>[] => [
   { id: 'app', title: 'App', cell: (row) => <Name {...row} />, sortBy: ({ name }) => name },
