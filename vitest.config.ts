@@ -53,7 +53,6 @@ const SLOW_FILES = [
   // Locations
   'packages/controlplane/src/features/sites/sites.integration.test.ts',
   'test/integration/{acme-sites,cli-sites,dashboard/sites}.test.ts',
-  'test/integration/sites.test.ts',
   'test/tasks/site-{changes,failures}.test.ts',
   // Kubernetes
   'test/integration/{kubernetes,kubernetes-address}.test.ts',
@@ -64,7 +63,7 @@ const SLOW_FILES = [
   'test/interop/{import,outages}.test.ts',
 ];
 /** The same for `exclusive`. */
-const SLOW_EXCLUSIVE_FILE = 'test/exclusive/pacemaker-cluster.test.ts';
+const SLOW_EXCLUSIVE_FILES = ['test/exclusive/{pacemaker-cluster,sites}.test.ts'];
 
 const INTEGRATION_FILES = [INTEGRATION_BESIDE_SOURCES, 'test/*/**/*.test.ts'];
 const OTHER_TIERS = [
@@ -151,10 +150,10 @@ export default defineConfig({
       ),
       project('exclusive', EXCLUSIVE_GROUP, {
         include: [EXCLUSIVE_FOLDER],
-        exclude: [SLOW_EXCLUSIVE_FILE],
+        exclude: SLOW_EXCLUSIVE_FILES,
         maxWorkers: 1,
       }),
-      project('slow-alone', EXCLUSIVE_GROUP, { include: [SLOW_EXCLUSIVE_FILE], maxWorkers: 1 }),
+      project('slow-alone', EXCLUSIVE_GROUP, { include: SLOW_EXCLUSIVE_FILES, maxWorkers: 1 }),
       project('containers', CONTAINER_GROUP, {
         include: [CONTAINER_FOLDER, COMPOSE_MANUAL],
         exclude: [FIRST_START],

@@ -10,7 +10,7 @@ import type { Step } from '../manual/page.ts';
 import { runPage } from '../manual/run.ts';
 import { Shell } from '../manual/shell.ts';
 
-/** A node that gets no CPU time for three intervals looks dead, and other test files run at the same time. */
+/** A node that gets no CPU time for three intervals looks dead, so no other test file runs at the same time. */
 const INTERVAL_MS = 750;
 const SHORT_FAILBACK_MS = 1_000;
 const ENDLESS_FAILBACK_MS = 3_600_000;
