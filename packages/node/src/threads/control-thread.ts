@@ -16,7 +16,7 @@ import { createLogger } from '@flotilla/shared/runtime';
 import { NICENESS, setThreadNiceness } from '@flotilla/shared/thread-priority';
 import { checkSteering, kernelChoice, startSteering } from '@flotilla/steering';
 import { shareNameLookups } from './name-lookups.ts';
-import { compactHeap, finishLoading } from './startup-memory.ts';
+import { finishLoading } from './startup-memory.ts';
 import type { ControlThreadData, Inspection, ToControlThread } from './control-thread-data.ts';
 import { toControlSettings } from './control-settings.ts';
 import { exitCodeOf } from './exit-code.ts';
@@ -90,8 +90,6 @@ try {
     },
     log,
   );
-  // The routes and their schemas are built by now, and the log is still being opened, so no peer depends on this thread.
-  compactHeap();
   // Messages sent during startup are queued in the port until this listener is added.
   supervisor.on('message', (message: ToControlThread) => {
     switch (message.type) {

@@ -49,14 +49,6 @@ export function shrinkMainHeapLater(): void {
   setTimeout(() => collect({ type: 'major', flavor: 'last-resort' }), SETTLED_AFTER_MS).unref();
 }
 
-/**
- * Returns the pages over which the garbage of a thread's start is scattered. Ordinary collections move too few objects
- * to empty them. This one blocks the thread, so it must precede all urgent work. An older supervisor provides no `gc`.
- */
-export function compactHeap(): void {
-  globalThis.gc?.({ type: 'major', flavor: 'last-resort' });
-}
-
 /** Called by each thread once its modules are loaded, and before it has work that must not be delayed. */
 export function finishLoading(): void {
   // Node.js would otherwise hold a copy of all compiled code until the thread exits, and lose it in a crash.
