@@ -1,6 +1,6 @@
 /**
  * Regenerates the table of CPU time and memory in docs/performance.md: one node with one proxy thread beside HAProxy,
- * nginx, Traefik and Caddy. The default run takes about twenty minutes.
+ * nginx, Traefik and Caddy. The default run takes about 25 minutes.
  *
  *   ./scripts/with-node node bench/compare.ts --install     once; needs micromamba and the network
  *   ./scripts/with-node node bench/compare.ts [--write] [--starts 5] [--peers DIR]
@@ -49,7 +49,8 @@ const PACKAGES = ['nginx=1.31.1', 'traefik=3.7.1', 'caddy=2.11.2'];
 const DOCUMENT = fileURLToPath(new URL('../docs/performance.md', import.meta.url));
 const MARKED = /(?<=<!-- compare -->)[\s\S]*(?=<!-- \/compare -->)/;
 const CONNECTIONS = 64;
-const PACED_PER_SECOND = 2_000;
+/** Long enough to include a node's periodic work. */
+const PACED_SECONDS = 5;
 /** The load on each side of a pair. A node needs a longer warm-up, for its JIT compiler. */
 const SECONDS = { node: { warmUp: 4, measured: 2 }, peer: { warmUp: 0.6, measured: 1 } };
 const OBSERVE_SECONDS = 0.3;
@@ -60,7 +61,7 @@ const { values } = parseArgs({
     write: { type: 'boolean', default: false },
     peers: { type: 'string', default: fileURLToPath(new URL('../.tools/peers', import.meta.url)) },
     only: { type: 'string', default: 'flotilla,flotilla:epoll,nginx,traefik,caddy' },
-    workloads: { type: 'string', default: 'get,browser,tls,close,handshake,64k,h2,grpc,paced' },
+    workloads: { type: 'string', default: 'get,browser,tls,close,handshake,64k,h2,grpc,paced-200,paced' },
     starts: { type: 'string', default: '5' },
   },
 });
@@ -79,8 +80,19 @@ interface Workload {
   readonly without?: readonly string[];
 }
 
+function pacedGets(perSecond: number, connections: number): Workload {
+  return {
+    title: `small GETs at ${perSecond.toLocaleString('en')} per second`,
+    isPaced: true,
+    async load(url, seconds) {
+      await paced(url, seconds, connections, perSecond);
+      return { requests: seconds * perSecond };
+    },
+  };
+}
+
 const WORKLOADS: Readonly<Record<string, Workload>> = {
-  get: { title: 'small GETs, keep-alive', load: saturate },
+  get: { title: 'small GETs at full load', load: saturate },
   browser: { title: "… with a browser's headers", load: (...common) => saturate(...common, BROWSER_FIELDS) },
   tls: { title: '… over TLS', offset: TLS_OFFSET, load: saturate },
   close: { title: 'a connection per request', load: (...common) => saturate(...common, ['Connection: close']) },
@@ -112,14 +124,8 @@ const WORKLOADS: Readonly<Record<string, Workload>> = {
     load: saturate,
     without: ['traefik', 'caddy'],
   },
-  paced: {
-    title: `small GETs at ${PACED_PER_SECOND.toLocaleString('en')} per second`,
-    isPaced: true,
-    async load(url, seconds, connections) {
-      await paced(url, seconds, connections, PACED_PER_SECOND);
-      return { requests: seconds * PACED_PER_SECOND };
-    },
-  },
+  'paced-200': pacedGets(200, 10),
+  paced: pacedGets(2_000, CONNECTIONS),
 };
 
 interface Entrant extends Contestant {
@@ -194,7 +200,7 @@ async function measure(reference: Running, contestant: Running, workload: Worklo
   }));
   const pacedCost = async ({ pid, load }: (typeof sides)[number]): Promise<number> => {
     const usedUs = startCpuClock(pid);
-    const { requests } = await load(measured * sides.length);
+    const { requests } = await load(PACED_SECONDS);
     return usedUs() / requests;
   };
   const [referenceUs = NaN, ownUs = NaN] =
@@ -242,7 +248,9 @@ function markdown(starts: readonly Start[], workloads: readonly Workload[]): str
     return [title, `${referenceUs.toFixed(0)} µs`, ...ratios.map((own) => (own.length === 0 ? '' : withInterval(own)))];
   });
   const peaks = titles.map((_, column) => median(starts.map(({ peaksMiB }) => peaksMiB[column] ?? NaN)));
-  const rows = [...costs, ['peak memory', ...peaks.map((peak) => `${peak.toFixed(0)} MiB`)]];
+  // Ordinary loads come first. They are measured last, on compiled code, as in a node that has run for a while.
+  const costsIf = (isPaced: boolean) => costs.filter((_, row) => (workloads[row]?.isPaced === true) === isPaced);
+  const rows = [...costsIf(true), ...costsIf(false), ['peak memory', ...peaks.map((peak) => `${peak.toFixed(0)} MiB`)]];
   return [
     `| | ${titles.join(' | ')} |`,
     `|---|${'--:|'.repeat(titles.length)}`,
