@@ -16,6 +16,7 @@
  * Needs the Git history, two cores, nginx, wrk, h2load, openssl, ports 8110-8519, 9001-9023, 17410-17519 of 127.0.0.1
  * and those of the demo plus 4000, 4010 and so on. The first run against a version also needs the npm registry.
  */
+import { execFileSync } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { waitFor } from '@flotilla/shared/testing';
@@ -224,6 +225,8 @@ async function measureAll(testbed: Testbed, launchers: readonly string[], report
 }
 
 const launchers = [LAUNCHER, ...versions.map(launcherOf)];
+// A node runs from the sources if the bundles are out of date. Any other command builds them again.
+execFileSync(LAUNCHER, ['--version']);
 joinLoadCpu();
 // A start that has to fill the compile cache takes more memory than any later one.
 await withTestbed(async (testbed) => {
