@@ -4,7 +4,7 @@ import { repeatCommand, runCommand, startDemo, waitForDemo } from './run.ts';
 import type { Shell } from './shell.ts';
 
 /** Matches commands that use what a reset does not restore: the nodes' processes and files, the members, and the past. */
-const BEYOND_RESET = /\.flotilla\/(n\d|cluster)|flotilla (node|voters|audit|history|failures)\b|--guard\b/;
+const BEYOND_RESET = /\.flotilla\/(n\d|cluster)|flotilla (node|voters|audit|history|failures|events)\b|--guard\b/;
 const CONFIG_URL = 'http://127.0.0.1:7401/v1/config';
 
 export const canShareDemo = (markdown: string): boolean =>
