@@ -137,3 +137,16 @@ it('is suspect only if it fails alone, if all nodes observe the pool', async () 
   expect(plan.reach?.isSuspect).toBe(false);
   await until('the pool that only one node reaches', () => plan.reach?.lostPoolCount === 1);
 });
+
+it('confirms that a backend is reachable only while its own check passes', async () => {
+  const { plan, share, failures, failed, until } = start();
+  const [failing, passing] = share.map((key) => key.split('/')[1]!) as [string, string];
+  failures.set(`large/${failing}`, Infinity);
+  await until('a failed check', () => failed.includes(failing));
+  // The extra probe would pass, but no regular check has passed yet.
+  failures.clear();
+  const confirmed: string[] = [];
+  for (const id of [failing, passing]) plan.ifReachable('large', id, Number(id.slice(1)) + 1, () => confirmed.push(id));
+  await until('an extra probe', () => confirmed.includes(passing));
+  expect(confirmed).toEqual([passing]);
+});
