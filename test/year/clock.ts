@@ -7,6 +7,8 @@ const TICK_MS = 100;
 const POLL_MS = 250;
 const RUNNABLE_MAX_COUNT = 4 * availableParallelism();
 const OVERLOADED_SPEED = 0.5;
+/** The nodes cannot notice an outage while its visitors wait. The clock does not stop, so that a run always ends. */
+const EXHAUSTED_SPEED = 0.05;
 /** After a pause of this length, health checks may have timed out for no fault of the product, and the pager may say so. */
 const STALL_MS = 700;
 /** With this many threads waiting for a CPU, the nodes rightly refuse connections. */
@@ -22,13 +24,18 @@ setInterval(() => {
   tickedMs = nowMs;
   const count = Number.parseInt(readFileSync('/proc/loadavg', 'utf8').split(' ')[3] ?? '', 10);
   runnableCount += (count - runnableCount) / 10;
-  patientMs += isOverloaded() ? TICK_MS * OVERLOADED_SPEED : TICK_MS;
+  patientMs += TICK_MS * speed();
 }, TICK_MS).unref();
 
 /** While this is true, visitors wait. */
 export const isExhausted = (): boolean => runnableCount > STALL_RUNNABLE_COUNT;
 
 export const isOverloaded = (): boolean => runnableCount > RUNNABLE_MAX_COUNT;
+
+function speed(): number {
+  if (isExhausted()) return EXHAUSTED_SPEED;
+  return isOverloaded() ? OVERLOADED_SPEED : 1;
+}
 
 /** Whether the servers in this process, or the nodes, have recently lacked the CPU time to work. */
 export const hasStalled = (): boolean =>

@@ -97,7 +97,7 @@ export async function outage(
   site.allow({ isSound: false });
   await breakServers(site, kind);
   site.application.harmedCount = 0;
-  const failedRatio = watchFailures(site);
+  const [failedRatio, earlierCount] = [watchFailures(site), site.tally.all];
   const isAnnounced = (): boolean => (failedRatio() >= TOTAL_RATIO ? hasCritical(site) : site.problems.size > 0);
   // The manual lists one broken page among the things that the cluster may not notice.
   const wasAnnounced = await (kind === 'cart'
@@ -108,7 +108,7 @@ export async function outage(
     const listed = [...site.problems.keys()].join(', ') || 'nothing';
     throw new Broken(
       'truthful',
-      `the outage is not announced: ${Math.round(100 * failedRatio())} % of the requests fail, and the pager lists ${listed}`,
+      `the outage is not announced: ${Math.round(100 * failedRatio())} % of ${site.tally.all - earlierCount} requests fail, and the pager lists ${listed}`,
     );
   }
   if (staying !== 'everybody') await abandon(site, staying as Crowd, earlier, startMs);
