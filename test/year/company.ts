@@ -7,8 +7,10 @@ import { isOverloaded, niceness, pass, within } from './clock.ts';
 import type { Command } from './coverage.ts';
 import { nodeAddress, SERVERS_NETWORK, SERVICES_ADDRESS } from './network.ts';
 import { DNS_HOOK, PAGER_URL, type Services, ZONE } from './services.ts';
+import { isProxyStarved } from './starvation.ts';
 
 /** A command needs most of its CPU time to start, so commands start one after the other. */
+const NODE_LOG_MAX_LINES = 10;
 const START_GAP_MS = 150;
 const CALM_WITHIN_MS = 100;
 /** The election and the other effects of a stopped node end within this time. */
@@ -107,6 +109,19 @@ export class Company {
     await node.waitReady();
     this.serving.set(node.id, performance.now());
     this.#directValidations();
+  }
+
+  isStarved(id: string): boolean {
+    return isProxyStarved(this.#node(id).process.pid);
+  }
+
+  /** Only the node can tell why it has closed a connection. */
+  logOf(id: string): string {
+    return indent(this.#node(id).process.output.trim().split('\n').slice(-NODE_LOG_MAX_LINES));
+  }
+
+  #node(id: string): ClusterNode {
+    return this.cluster.nodes.find((node) => node.id === id)!;
   }
 
   #directValidations(): void {

@@ -130,7 +130,8 @@ export async function loseServer(site: Site): Promise<void> {
   await site.pass(DEAD_SERVER_MS);
   site.note(`${server.address} is back`);
   await server.start();
-  await pass(DWELL_MS);
+  // The next step may take the other server out of service.
+  if (!(await site.isUsed(server, RECOVERY_MS))) throw new Broken('served', `${server.address} gets no visitors again`);
   await site.confirm('served');
 }
 

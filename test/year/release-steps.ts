@@ -139,10 +139,7 @@ export async function scale(site: Site, [how]: readonly string[]): Promise<void>
   site.allow({ movesSessions: removed !== undefined });
   if (spec.discovery === 'none') await applySpec(site, spec);
   else site.allow({ spec });
-  const isUsed = await site.until(RECOVERY_MS, async () => {
-    await site.inspect(site.intent);
-    return added.visitsCount > 0;
-  });
+  const isUsed = await site.isUsed(added, RECOVERY_MS);
   if (!isUsed) throw new Broken('served', `the new server ${added.address} gets no visitors`);
   if (removed === undefined) return site.settle();
   await site.until(spec.discovery === 'none' ? DWELL_MS : DISCOVERY_MS, () => false);

@@ -139,6 +139,15 @@ export class Site implements Person {
     this.settle();
   }
 
+  /** Visits the site until a request reaches the server. Returns false if none has in time. */
+  isUsed(server: Server, limitMs: number): Promise<boolean> {
+    const { visitsCount } = server;
+    return this.until(limitMs, async () => {
+      await this.inspect(this.intent);
+      return server.visitsCount > visitsCount;
+    });
+  }
+
   /** Returns a complaint of a visitor, a stranger and a former colleague, each at every node and host. */
   async inspect(intent: Intent): Promise<string | null> {
     const former = this.intents.findLast(({ password }) => password !== intent.password)?.password ?? null;
@@ -194,7 +203,12 @@ export class Site implements Person {
     const { visit } = browser;
     const hasLeft = (this.company.serving.get(visit.node) ?? Infinity) > startMs;
     const names = { app: this.name, application: this.application.name };
-    return { response, text: complaint(names, hasLeft ? [] : intents(), { ...request, visit, response }) };
+    const text = complaint(names, hasLeft ? [] : intents(), { ...request, visit, response });
+    if (text !== null && response.status === 0) {
+      this.note(`a request to ${visit.node} has failed after ${Math.round(performance.now() - startMs)} ms`);
+      this.log.push(this.company.logOf(visit.node));
+    }
+    return { response, text };
   }
 
   /** Records a violation that a visitor or the pager has noticed. */

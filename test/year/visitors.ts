@@ -162,6 +162,7 @@ export class Visitors {
     const nodes = [...site.company.serving.keys()];
     if (nodes.length === 0 || site.isBroken || isExhausted()) return null;
     const node = wanted.node ?? this.#random.pick(nodes);
+    if (site.company.isStarved(node)) return null;
     const hosts = visitedHosts(site.name, site.spec);
     // A browser keeps the cookies of each host apart, so members stay with one.
     const host = wanted.host ?? (visitor.user === null ? this.#random.pick(hosts) : hosts[0]!);
