@@ -36,6 +36,8 @@ async function runDeploy(site: Site, release: string, flaw: string): Promise<Res
   const { application, servers, company } = site;
   site.note(`release ${release} ${flaw === 'sound' ? 'is sound' : `has the flaw "${flaw}"`}`);
   site.allow({ release, movesSessions: true, ...(flaw !== 'sound' && { isSound: false }) });
+  // Another app on the same servers gets the release too, whereas a shift leaves it where it is.
+  site.guest?.allow({ release });
   application.harmedCount = 0;
   let harmedCount = 0;
   for (const server of servers) {

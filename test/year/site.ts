@@ -120,7 +120,7 @@ export class Site implements Person {
   allow(change: Partial<Intent>): void {
     if (!this.intent.isSound || change.isSound === false) this.unsoundMs = performance.now();
     this.intents.push({ ...this.intent, ...change });
-    this.guest?.allow({ isSound: this.intent.isSound, release: this.intent.release, isCutover: true });
+    this.guest?.allow({ isSound: this.intent.isSound, isCutover: true });
   }
 
   /** From now on, visitors get only this. */
