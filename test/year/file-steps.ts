@@ -60,6 +60,7 @@ export async function applySpec(site: Site, spec: Spec): Promise<void> {
 export async function undo(site: Site, previous: Spec, way: string, graceMs: number): Promise<void> {
   site.allow({ spec: { ...previous, certificate: site.spec.certificate, ca: site.spec.ca } });
   site.allow({ spec: previous });
+  await site.claimSecret();
   const result = way === 'rollback' ? await site.run('rollback', '--app', site.name, '--yes') : null;
   // A second rollback would undo the first, so a person who does not know whether it has worked applies the file.
   if (result === null || (result.code !== 0 && result.wasDisturbed)) await site.runPipeline('--overwrite');
@@ -133,6 +134,7 @@ export async function setClosed(site: Site, isClosed: boolean): Promise<void> {
 
 export async function handOver(site: Site): Promise<void> {
   const previous = site.tokenName;
+  site.hasForeignSecret ||= site.token === null || site.spec.login !== 'basic';
   await giveToken(site, [site.name]);
   if (previous !== null) await site.company.must('tokens revoke', previous);
   await applySpec(site, edited(site, 'label'));

@@ -48,6 +48,8 @@ export class Site implements Person {
   guest: Site | null = null;
   token: string | null = null;
   tokenName: string | null = null;
+  /** True if the secret for the login may be the admin's or a former team's, once the app does not use it. */
+  hasForeignSecret = false;
   isBroken = false;
   crowd: Crowd = 'everybody';
   /** Whatever the rules excuse, these count what people have got. */
@@ -289,8 +291,20 @@ export class Site implements Person {
     return [...(spec.login === 'basic' ? [secret] : []), ...(spec.certificate === 'uploaded' ? [certificate] : [])];
   }
 
+  /** Asks the admin to delete an unused secret that the manual does not give to this team, and stores it anew. */
+  async claimSecret(): Promise<void> {
+    if (!this.hasForeignSecret || this.spec.login !== 'basic') return;
+    const upload = this.uploads()[0]!;
+    const { text } = await this.company.insist(() => this.run(...upload));
+    if (!text.includes('belongs to somebody else')) return;
+    await this.company.must('delete', 'secret', secretOf(this.name));
+    await this.must(...upload);
+    this.hasForeignSecret = false;
+  }
+
   /** Does what the team's pipeline does after each commit. */
   async runPipeline(...options: string[]): Promise<void> {
+    await this.claimSecret();
     for (const upload of this.uploads()) await this.must(...upload);
     await this.must('apply', ...this.file(), '--timeout', '60s', ...options);
   }

@@ -2,15 +2,15 @@
  * Commands that change the configuration. Each is first planned, which validates it against the state at its log
  * position, and then committed. A dry run stops after planning.
  */
-import type { Config, ErrorDetail } from '@flotilla/shared';
-import { fillKeptSettings, validateConfig, validateRelations } from '@flotilla/shared/schema';
+import { type Config, type ErrorDetail, isObject } from '@flotilla/shared';
+import { fillKeptSettings, KEPT_KEY, validateConfig, validateRelations } from '@flotilla/shared/schema';
 import { type Context, ok, refuse } from '../../../state/context.ts';
 import { clusterLevel } from '../../../state/feature-level.ts';
 import { callHooks } from '../../../state/feature.ts';
 import type { CommandResult } from '../../../state/result.ts';
 import { backendKey, type ReadonlyState } from '../../../state/state.ts';
 import { BackendSetPlan } from './backend-set-plan.ts';
-import type { BackendSet, ConfigReplace, ConfigRollback } from './commands.ts';
+import type { BackendSet, ConfigReplace, ConfigRollback, ResourcePut } from './commands.ts';
 import { commitPlan, emptyPlan, isEmptyPlan, planDocument } from './config-plan.ts';
 import { recordInput } from './inputs.ts';
 import { keptValues } from './kinds.ts';
@@ -89,11 +89,15 @@ export function applyConfigCommand(context: Context, command: ConfigCommand): Co
     commitPlan(context, planned.plan, planned.target, changed ? planned.summary : 'no change');
   }
   if (command.type === 'config.rollback') callHooks(context.state, 'afterRollback', context, command.revision);
-  // A write that keeps the value of a secret does not show that its author knows it.
-  if (command.type === 'resource.put' && ((command.kind === 'secret' && changed) || command.kind === 'certificate'))
+  if (command.type === 'resource.put' && (command.kind === 'certificate' || givesSecret(command)))
     callHooks(context.state, 'onResourceStored', context, `${command.kind}/${command.name}`, created === true);
   if (input !== undefined) recordInput(context, input);
   return ok(context, changed, created);
+}
+
+/** The placeholder for the stored value does not show that the author knows that value. */
+function givesSecret({ kind, value }: ResourcePut): boolean {
+  return kind === 'secret' && isObject(value) && value['value'] !== KEPT_KEY;
 }
 
 function mayTakeLong(command: ConfigCommand): boolean {
