@@ -83,8 +83,10 @@ it('lets one of the others fetch if the first client leaves', async () => {
 it('stops waiting for a long poll', async () => {
   const site = await startHoldingSite();
   const { all } = await site.crowd();
+  let skipsCount = 0;
   await waitFor('all requests at the backend', async () => {
-    await site.skip(5_000);
+    // On a busy machine, unlimited skips would reach the response timeout before the requests reach the backend.
+    if (skipsCount++ < 4) await site.skip(5_000);
     return site.held.length === CLIENTS_COUNT;
   });
   for (const response of site.held) response.end('event');
