@@ -112,16 +112,12 @@ export class Company {
   }
 
   isStarved(id: string): boolean {
-    return isProxyStarved(this.#node(id).process.pid);
+    return isProxyStarved(this.cluster.node(id).process.pid);
   }
 
   /** Only the node can tell why it has closed a connection. */
   logOf(id: string): string {
-    return indent(this.#node(id).process.output.trim().split('\n').slice(-NODE_LOG_MAX_LINES));
-  }
-
-  #node(id: string): ClusterNode {
-    return this.cluster.nodes.find((node) => node.id === id)!;
+    return indent(this.cluster.node(id).process.output.trim().split('\n').slice(-NODE_LOG_MAX_LINES));
   }
 
   #directValidations(): void {

@@ -1,4 +1,5 @@
 /** The steps in which something happens to the servers or the visitors of an app, and the pager has to tell the truth. */
+import type { ApiResponse } from '@flotilla/shared';
 import { pass } from './clock.ts';
 import { DWELL_MS, RECOVERY_MS } from './file-steps.ts';
 import type { Problem } from './services.ts';
@@ -70,6 +71,11 @@ async function repairServers(site: Site, kind: string): Promise<void> {
   for (const server of site.servers) await Object.assign(server, { flaw: 'sound' }).start();
 }
 
+async function areServersUp({ company, name }: Site): Promise<boolean> {
+  const { items } = (await company.cluster.request('GET', `/v1/health?pool=${name}`)) as ApiResponse<'GET /v1/health'>;
+  return items.every(({ verdict }) => verdict === 'up');
+}
+
 /** No critical problem may end before the repair, regardless of the remaining visitors and their responses. */
 async function abandon(site: Site, crowd: Crowd, earlier: ReadonlySet<string>, startMs: number): Promise<void> {
   await site.pass(startMs + ESCALATION_MS - performance.now(), () => hasCritical(site));
@@ -115,6 +121,8 @@ export async function outage(
   await repairServers(site, kind);
   site.crowd = 'everybody';
   await pass(DWELL_MS);
+  // While all servers are down, all are tried. The first that is up then takes over the sessions of the others.
+  await site.until(RECOVERY_MS, () => areServersUp(site).catch(() => false));
   await site.confirm('served', RECOVERY_MS);
   return !wasAnnounced && kind !== 'cart';
 }
