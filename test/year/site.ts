@@ -291,7 +291,7 @@ export class Site implements Person {
     return [...(spec.login === 'basic' ? [secret] : []), ...(spec.certificate === 'uploaded' ? [certificate] : [])];
   }
 
-  /** Asks the admin to delete an unused secret that the manual does not give to this team, and stores it anew. */
+  /** Asks the admin to delete an unused secret that the manual does not give to this team, and stores it again. */
   async claimSecret(): Promise<void> {
     if (!this.hasForeignSecret || this.spec.login !== 'basic') return;
     const upload = this.uploads()[0]!;

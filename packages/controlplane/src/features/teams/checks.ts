@@ -2,6 +2,7 @@
 import { canonicalHost, deployLeasePrefix, isObject, RELEASE_RECORD, sharedServerError } from '@flotilla/shared';
 import { siteOf, widerHosts } from '@flotilla/shared/apps';
 import { deployLeaseName } from '@flotilla/shared/runtime';
+import { isSealed } from '../../secrets/keyring.ts';
 import { LEASES_MAX_COUNT } from '../../state/limits.ts';
 import { backendKey } from '../../state-machine/index.ts';
 import type { Holdings, ItemKind } from '../apps/index.ts';
@@ -59,6 +60,9 @@ export const upload =
       throw outOfScope(`the ${kind} ${name} is also used outside the apps of this token`);
     if (table.has(name) && !own.has(kind, name))
       throw outOfScope(`the ${kind} ${name} belongs to somebody else; choose another name`);
+    // Storing a value gives the right to send it to a backend, and anybody with a backup has the encrypted one.
+    if (table.has(name) && !own.hasStored(kind, name) && isObject(body) && isSealed(textOf(body['value']), 'secret'))
+      throw outOfScope(`somebody else has stored the secret ${name}, so this token must give its value in plain text`);
     // Another team may take the name before this write is applied.
     if (!table.has(name)) headers['if-none-match'] = '*';
     const uploaded = [...table.keys()].filter((each) => each !== name && own.hasStored(kind, each));

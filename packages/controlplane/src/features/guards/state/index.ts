@@ -59,6 +59,8 @@ export const guardsState: StateFeature<GuardsFeatureCommand, GuardsTables> = {
       apply: applyShift,
     },
   },
+  mayRestore: ({ guardedChanges }, key) =>
+    Iterator.from(guardedChanges.entries()).some(([, { secrets }]) => secrets.some((name) => key === `secret/${name}`)),
   beforeChange: admitChange,
   onNewCluster: endRestoredGuards,
   onTick(context, isAfterGap) {

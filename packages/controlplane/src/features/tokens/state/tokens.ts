@@ -73,7 +73,9 @@ export function recordAuthor({ state, author }: Context, key: string, isCreated:
   if (apps === undefined) return;
   const isSameTeam = state.scopedItems.get(key)?.every((app) => matchesAny(apps, app)) ?? key.startsWith('secret/');
   const isClaimed = callHooks(state, 'appOfKey', state, key).some(Boolean);
-  const isHandedOver = clusterLevel(state) >= LEVEL_OF.storedItems && !isSameTeam && !isClaimed;
+  // The team could otherwise abort its guard, and have the value of the first team.
+  const isFinal = !callHooks(state, 'mayRestore', state, key).some(Boolean);
+  const isHandedOver = clusterLevel(state) >= LEVEL_OF.storedItems && !isSameTeam && !isClaimed && isFinal;
   if (isCreated || isHandedOver) state.scopedItems.set(key, apps);
 }
 
