@@ -275,7 +275,8 @@ export const FEATURE_LEVELS = [
     commit: null,
     features: {
       evidence: 'Nodes tell the leader which kinds of request fail, and a recorded problem has what it waits for.',
-      storedItems: 'A team that replaces a secret or certificate keeps it while nothing uses it.',
+      storedItems:
+        'A team that replaces a secret or certificate keeps it while unused; a restored secret returns to its owner.',
       discoveredSubsets: 'The log has how long a DNS name that returns subsets omits an address.',
       coveredNames: 'A name that a wildcard of its certificate covers causes no warning about its challenge.',
       outagePages: 'A rollback keeps the cached pages of a pool whose backends are all down.',

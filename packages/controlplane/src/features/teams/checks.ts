@@ -61,8 +61,8 @@ export const upload =
     if (table.has(name) && !own.has(kind, name))
       throw outOfScope(`the ${kind} ${name} belongs to somebody else; choose another name`);
     // Storing a value gives the right to send it to a backend, and anybody with a backup has the encrypted one.
-    if (table.has(name) && !own.hasStored(kind, name) && isObject(body) && isSealed(textOf(body['value']), 'secret'))
-      throw outOfScope(`somebody else has stored the secret ${name}, so this token must give its value in plain text`);
+    if (isObject(body) && isSealed(textOf(body['value']), 'secret'))
+      throw outOfScope('a token for apps must give the value of a secret in plain text');
     // Another team may take the name before this write is applied.
     if (!table.has(name)) headers['if-none-match'] = '*';
     const uploaded = [...table.keys()].filter((each) => each !== name && own.hasStored(kind, each));

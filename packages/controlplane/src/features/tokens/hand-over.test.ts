@@ -4,6 +4,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { ADMIN, callAs, createToken, must, startSecured } from './testing/teams.ts';
 
 const [SECRET, APP, VALUE] = ['/v1/secrets/wiki', '/v1/apps/wiki', 'ann:{SHA}x'];
+const [GUARDED, NEW_VALUE] = [`${SECRET}?guardMs=600000`, 'bob:{SHA}y'];
 
 /** The first team has stored the secret of an app that the next one has too. */
 async function start() {
@@ -12,7 +13,7 @@ async function start() {
   const node = nodes[0]!;
   const scope = { hosts: ['wiki.test'], backends: ['127.0.1.0/24'] };
   const first = callAs(node, await createToken(node, { name: 'first', apps: ['wiki', 'docs'], ...scope }));
-  const next = callAs(node, await createToken(node, { name: 'next', apps: ['wiki'], ...scope }));
+  const next = callAs(node, await createToken(node, { name: 'next', apps: ['wiki', 'blog'], ...scope }));
   const [httpPort] = await freePorts(1);
   const open = {
     hosts: ['wiki.test'],
@@ -24,9 +25,11 @@ async function start() {
   const app = { ...open, filters: [{ type: 'basic-auth', users: 'wiki' }] };
   await must(first('PUT', SECRET, { value: VALUE }));
   await must(callAs(node, ADMIN)('PUT', APP, app));
-  const health = { protocol: 'redis', passwordSecret: 'wiki' };
-  const maySend = async () => (await next('PUT', `${APP}?dryRun=true`, { ...app, health })).status === 200;
-  return { next, open, maySend };
+  const maySend = async (team = next, passwordSecret = 'wiki') => {
+    const health = { protocol: 'redis', passwordSecret };
+    return (await team('PUT', `${APP}?dryRun=true`, { ...app, health })).status === 200;
+  };
+  return { admin: callAs(node, ADMIN), first, next, open, maySend };
 }
 
 it.for([
@@ -39,17 +42,54 @@ it.for([
   expect((await next('POST', `${APP}/rollback`)).status).toBe(status);
 });
 
-it('does not let the next team send a value that a guard has restored', async () => {
-  const { next, maySend } = await start();
-  const { revision } = await must(next('PUT', `${SECRET}?guardMs=600000`, { value: 'bob:{SHA}y' }));
-  await must(next('PUT', SECRET, { value: 'bob:{SHA}y' }));
+it('does not let the next team send a value that a guard can restore or has restored', async () => {
+  const { first, next, maySend } = await start();
+  const { revision } = await must(next('PUT', GUARDED, { value: NEW_VALUE }));
+  await must(next('PUT', SECRET, { value: NEW_VALUE }));
+  expect([await maySend(first), await maySend(next)]).toEqual([false, false]);
   await must(next('POST', `/v1/guards/${revision}/abort`));
-  expect(await maySend()).toBe(false);
+  expect([await maySend(first), await maySend(next)]).toEqual([true, false]);
   await must(next('PUT', SECRET, { value: VALUE }));
   expect(await maySend()).toBe(true);
 });
 
-it('refuses an encrypted value from the next team, which need not know it', async () => {
-  const { next } = await start();
-  expect((await next('PUT', SECRET, { value: '-----BEGIN SEALED SECRET-----\nAA==' })).status).toBe(403);
+it('hands a secret over if the guard accepts the new value', async () => {
+  const { first, next, maySend } = await start();
+  const { revision } = await must(next('PUT', GUARDED, { value: NEW_VALUE }));
+  await must(next('POST', `/v1/guards/${revision}/confirm`));
+  expect([await maySend(first), await maySend(next)]).toEqual([false, true]);
+});
+
+it('lets a team send its own secret while a guard watches a new value', async () => {
+  const { first, maySend } = await start();
+  await must(first('PUT', GUARDED, { value: NEW_VALUE }));
+  expect(await maySend(first)).toBe(true);
+});
+
+it('returns a secret to the first team if a rollback restores its value', async () => {
+  const { admin, first, next, maySend } = await start();
+  const { revision } = await must(admin('PUT', '/v1/secrets/other', { value: VALUE }));
+  await must(next('PUT', SECRET, { value: NEW_VALUE }));
+  await must(admin('POST', '/v1/config/rollback', { revision, keep: [] }));
+  expect([await maySend(first), await maySend(next)]).toEqual([true, false]);
+});
+
+it.for([
+  { owner: 'admin', isKnown: false },
+  { owner: 'next', isKnown: true },
+] as const)('returns a deleted secret to $owner if a guard restores it', async ({ owner, isKnown }) => {
+  const { maySend, ...teams } = await start();
+  const path = '/v1/secrets/database';
+  await must(teams[owner]('PUT', path, { value: VALUE }));
+  await must(teams[owner]('DELETE', `${path}?guardMs=600000`));
+  const { revision } = await must(teams.next('PUT', `${path}?guardMs=600000`, { value: NEW_VALUE }));
+  expect(await maySend(teams.next, 'database')).toBe(isKnown);
+  await must(teams.next('POST', `/v1/guards/${revision}/abort`));
+  expect(await maySend(teams.next, 'database')).toBe(isKnown);
+});
+
+it.for([SECRET, '/v1/secrets/new'])('refuses an encrypted value for %s, which a team need not know', async (path) => {
+  const { first } = await start();
+  const response = await first('PUT', path, { value: '-----BEGIN SEALED SECRET-----\nAA==' });
+  expect(response.status).toBe(403);
 });

@@ -1,9 +1,10 @@
 /** What belongs to a set of apps at one moment: their hosts, pools, certificates, secrets and requests. */
 import type { AccessRecord, TokenScope } from '@flotilla/shared';
 import { siteOf, widerHosts } from '@flotilla/shared/apps';
+import { callHooks } from '../../../state/feature.ts';
 import type { ReadonlyState } from '../../../state-machine/index.ts';
 import { matchesAny } from '../../tokens/index.ts';
-import { type TokenPeriod, tokenPeriods } from '../../tokens/state/index.ts';
+import { ownerBefore, type TokenPeriod, tokenPeriods } from '../../tokens/state/index.ts';
 import { serverNames } from '../resources/certificate-choice.ts';
 import { gainingVersion, liveApps, namesIn } from '../state/rows.ts';
 import type { AppRow } from '../state/tables.ts';
@@ -41,6 +42,12 @@ export class Holdings {
 
   hasStored(kind: ItemKind, name: string): boolean {
     return this.#includes(this.state.scopedItems.get(`${kind}/${name}`));
+  }
+
+  /** Whether a guard may still give the secret a value that somebody else has stored. */
+  mayLoseSecret(name: string): boolean {
+    const revisions = callHooks(this.state, 'undoableRevisions', this.state, name).flat();
+    return revisions.some((revision) => !this.#includes(ownerBefore(this.state, name, revision)));
   }
 
   /** A host that gets a certificate only until its own is issued must not keep the owner from renewing it. */

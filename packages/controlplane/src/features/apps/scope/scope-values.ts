@@ -20,6 +20,9 @@ export interface Place {
 /** Returns why the token may not use the value, or nothing. */
 type Check = (value: string, place: Place) => string | false | undefined;
 
+const noSecret = (name: string): string =>
+  `the apps of this token have no secret ${name}; set it with this token first, under a new name if an admin has created it`;
+
 const certificate: Check = (name, { own, app }) =>
   !own.has('certificate', name) &&
   !namesOf(app.certificates ?? []).includes(name) &&
@@ -72,13 +75,15 @@ export const VALUE_CHECKS: Readonly<Record<Meaning, Check>> = {
     `the apps of this token have no pool ${name}`,
   certificate,
   authority: certificate,
-  secret: (name, { own }) =>
-    !own.has('secret', name) &&
-    `the apps of this token have no secret ${name}; set it with this token first, under a new name if an admin has created it`,
+  secret: (name, { own }) => !own.has('secret', name) && noSecret(name),
   // A backend or provider of the team's choice gets the value, which the team must therefore know already.
-  sentSecret: (name, { own }) =>
-    !(own.has('secret', name) && own.hasStored('secret', name)) &&
-    `the apps of this token have no secret ${name}; set it with this token first, under a new name if an admin has created it`,
+  sentSecret(name, { own }) {
+    if (!own.has('secret', name) || !own.hasStored('secret', name)) return noSecret(name);
+    return (
+      own.mayLoseSecret(name) &&
+      `a guard can still restore somebody else's value of the secret ${name}; confirm that change, or wait for its end`
+    );
+  },
   sharedName,
   // The name of a limit gets the app's prefix unless it has it already.
   limitName: (name, place) =>

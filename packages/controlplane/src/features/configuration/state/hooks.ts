@@ -31,8 +31,8 @@ export interface ConfigurationHooks {
   readonly afterRollback?: (context: Context, revision: number) => void;
   /** Called right before a guard commits the plan that undoes these revisions. */
   readonly beforeGuardUndo?: (context: Context, revisions: readonly number[], plan: ConfigPlan) => void;
-  /** Returns whether a guard may still restore the previous value of a key such as `secret/users`. */
-  readonly mayRestore?: (state: ReadonlyState, key: string) => boolean;
+  /** Returns the revisions that have replaced a value of the secret which a guard may still restore. */
+  readonly undoableRevisions?: (state: ReadonlyState, secret: string) => number[];
   /** Returns a digest of all apps, with which a command detects a concurrent change to any of them. */
   readonly digestOfApps?: (state: ReadonlyState) => string;
   /** Returns the name of the app that owns a key such as `host/shop.example.com`, if any. */

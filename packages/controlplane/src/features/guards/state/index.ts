@@ -9,6 +9,7 @@ import { type GuardsFeatureCommand, ShiftSchema } from './commands.ts';
 import { applyAbort, applyBaseline, applyConfirm, applyExpire, applyVerdict } from './decisions.ts';
 import { endRestoredGuards, isActive, restartWatches } from './lifecycle.ts';
 import { admitChange } from './overlaps.ts';
+import { ownedEdits } from './owned-edits.ts';
 import { applyShift } from './shift.ts';
 import type { GuardsTables } from './tables.ts';
 
@@ -59,8 +60,10 @@ export const guardsState: StateFeature<GuardsFeatureCommand, GuardsTables> = {
       apply: applyShift,
     },
   },
-  mayRestore: ({ guardedChanges }, key) =>
-    Iterator.from(guardedChanges.entries()).some(([, { secrets }]) => secrets.some((name) => key === `secret/${name}`)),
+  undoableRevisions: (state, secret) =>
+    [...state.guardedChanges.keys()]
+      .flatMap((guard) => ownedEdits(state, Number(guard)))
+      .flatMap(({ path: [list, name], revision }) => (list === 'secrets' && name === secret ? (revision ?? []) : [])),
   beforeChange: admitChange,
   onNewCluster: endRestoredGuards,
   onTick(context, isAfterGap) {

@@ -6,9 +6,11 @@ import { commandSchema, countField } from '../../../state/command-schema.ts';
 import type { StateFeature } from '../../../state/feature.ts';
 import { Table } from '../../../state/table.ts';
 import type { TokensCommand } from './commands.ts';
+import { forgetRemoved, recordAuthor, trackOwners } from './owners.ts';
 import type { TokensTables } from './tables.ts';
-import { applyCreate, applyRevoke, forgetRemoved, recordAuthor } from './tokens.ts';
+import { applyCreate, applyRevoke } from './tokens.ts';
 
+export { ownerBefore } from './owners.ts';
 export type { TokenPeriod } from './tables.ts';
 export { tokenPeriods } from './tokens.ts';
 
@@ -31,9 +33,10 @@ export const tokensState: StateFeature<TokensCommand, TokensTables> = {
   tables: () => ({
     apiTokens: new Table('apiTokens'),
     scopedItems: new Table('scopedItems'),
+    formerOwners: new Table('formerOwners'),
     formerTokens: new Table('formerTokens'),
   }),
-  secrecy: { apiTokens: 'public', scopedItems: 'public', formerTokens: 'public' },
+  secrecy: { apiTokens: 'public', scopedItems: 'public', formerOwners: 'public', formerTokens: 'public' },
   commands: {
     'token.create': {
       level,
@@ -49,6 +52,7 @@ export const tokensState: StateFeature<TokensCommand, TokensTables> = {
     'token.revoke': { level, schema: commandSchema({ name }), apply: applyRevoke },
   },
   onResourceStored: recordAuthor,
+  afterPlan: trackOwners,
   afterCommand(state, changes) {
     if (state.scopedItems.size > 0) forgetRemoved(state, changes.items);
   },

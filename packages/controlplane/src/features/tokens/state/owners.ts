@@ -1,0 +1,59 @@
+/**
+ * Records which team has stored a secret or certificate. That team may send a secret to its own backends, so an earlier
+ * value must return together with its owner.
+ */
+import { LEVEL_OF } from '@flotilla/shared';
+import type { Context } from '../../../state/context.ts';
+import { clusterLevel } from '../../../state/feature-level.ts';
+import { callHooks } from '../../../state/feature.ts';
+import type { ReadonlyState, State } from '../../../state/state.ts';
+import { type ConfigPlan, readHistory } from '../../configuration/state/index.ts';
+import { matchesAny } from './patterns.ts';
+import { scopedTokenOf } from './tokens.ts';
+
+/**
+ * After a hand-over, the new value must not fall back to the first team once no app uses it. An admin's secret never gets a
+ * record, because that would let the team send the value that the admin sets next.
+ */
+export function recordAuthor({ state, author }: Context, key: string, isCreated: boolean): void {
+  const apps = scopedTokenOf(state, author)?.scope?.apps;
+  if (apps === undefined) return;
+  const isSameTeam = state.scopedItems.get(key)?.every((app) => matchesAny(apps, app)) ?? key.startsWith('secret/');
+  const isClaimed = callHooks(state, 'appOfKey', state, key).some(Boolean);
+  const isHandedOver = clusterLevel(state) >= LEVEL_OF.storedItems && !isSameTeam && !isClaimed;
+  if (isCreated || isHandedOver) state.scopedItems.set(key, apps);
+}
+
+/** Returns the apps of the team that owned a secret just before a revision, or undefined if no team did. */
+export function ownerBefore(state: ReadonlyState, name: string, revision: number): readonly string[] | undefined {
+  for (const [at, owners] of state.formerOwners.entries()) {
+    const owner = Number(at) >= revision && owners.find(({ secret }) => secret === name);
+    if (owner) return owner.apps ?? undefined;
+  }
+  return state.scopedItems.get(`secret/${name}`);
+}
+
+/** Remembers the owners of the values that a plan replaces, and restores those of the values that it brings back. */
+export function trackOwners({ state, index, action }: Context, { secrets }: ConfigPlan): void {
+  const names = Object.keys(secrets);
+  if (names.length === 0 || clusterLevel(state) < LEVEL_OF.storedItems) return;
+  const { scopedItems, formerOwners, history } = state;
+  const owners = names.map((secret) => ({ secret, apps: scopedItems.get(`secret/${secret}`) ?? null }));
+  formerOwners.set(String(index), owners);
+  if (formerOwners.size > history.size + 1) formerOwners.deleteOldest();
+  if (action !== 'guard.undo' && action !== 'config.rollback') return;
+  const revisions = readHistory(state);
+  for (const [name, restored] of Object.entries(secrets)) {
+    const replacement = restored && revisions.find(({ undo }) => undo.secrets?.[name]?.value === restored.value);
+    const apps = replacement && ownerBefore(state, name, replacement.revision);
+    if (apps) scopedItems.set(`secret/${name}`, apps);
+    else scopedItems.delete(`secret/${name}`);
+  }
+}
+
+/** A name that becomes free must not give its next owner's item to the team that had it before. */
+export function forgetRemoved(state: State, changed: Readonly<Record<'secrets' | 'certificates', Iterable<string>>>) {
+  for (const name of changed.secrets) if (!state.secrets.has(name)) state.scopedItems.delete(`secret/${name}`);
+  for (const name of changed.certificates)
+    if (!state.certificates.has(name)) state.scopedItems.delete(`certificate/${name}`);
+}
