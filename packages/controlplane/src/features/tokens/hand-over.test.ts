@@ -1,6 +1,6 @@
 /** Tests who owns a secret after its app has passed to another team. */
 import { freePorts } from '@flotilla/shared/testing';
-import { expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { ADMIN, callAs, createToken, must, startSecured } from './testing/teams.ts';
 
 const [SECRET, APP, VALUE] = ['/v1/secrets/wiki', '/v1/apps/wiki', 'ann:{SHA}x'];
@@ -11,7 +11,7 @@ async function start() {
   const { cluster, nodes } = await startSecured(1);
   onTestFinished(() => cluster.close());
   const node = nodes[0]!;
-  const scope = { hosts: ['wiki.test'], backends: ['127.0.1.0/24'] };
+  const scope = { hosts: ['wiki.test'], backends: ['127.0.1.0/24', 'https://127.0.1.9'] };
   const first = callAs(node, await createToken(node, { name: 'first', apps: ['wiki', 'docs'], ...scope }));
   const next = callAs(node, await createToken(node, { name: 'next', apps: ['wiki', 'blog'], ...scope }));
   const [httpPort] = await freePorts(1);
@@ -86,6 +86,49 @@ it.for([
   expect(await maySend(teams.next, 'database')).toBe(isKnown);
   await must(teams.next('POST', `/v1/guards/${revision}/abort`));
   expect(await maySend(teams.next, 'database')).toBe(isKnown);
+});
+
+const SENDERS = {
+  'health check': { health: { protocol: 'redis', passwordSecret: 'wiki' } },
+  login: {
+    filters: [
+      { type: 'oidc', issuer: 'https://127.0.1.9', clientId: 'a', clientSecret: 'wiki', sessionSecret: 'cookie' },
+    ],
+  },
+};
+
+describe.for(Object.entries(SENDERS))('after a team has removed a %s that sends its secret', ([, sender]) => {
+  async function remove() {
+    const { admin, first, ...app } = await start();
+    // A guard does not restore a check that would take the last backend out of service, so none is in service.
+    const open = { ...app.open, backends: [{ address: '127.0.1.1:80', state: 'maintenance' }] };
+    await must(first('PUT', '/v1/secrets/cookie', { value: 'c'.repeat(40) }));
+    const { revision } = await must(first('PUT', APP, { ...open, ...sender }));
+    const { revision: guard } = await must(first('PUT', `${APP}?guardMs=600000`, open));
+    const isSent = async () =>
+      /"(password|client)Secret":"wiki"/.test(JSON.stringify(await admin('GET', '/v1/config')));
+    const replaceByAdmin = async () => {
+      await must(first('DELETE', SECRET));
+      await must(admin('PUT', SECRET, { value: NEW_VALUE }));
+    };
+    return { admin, first, revision, guard, isSent, replaceByAdmin };
+  }
+
+  it.for([true, false])('an abort restores it only if the value is still its own: %s', async (isOwn) => {
+    const { first, guard, isSent, replaceByAdmin } = await remove();
+    await (isOwn ? must(first('PUT', SECRET, { value: NEW_VALUE })) : replaceByAdmin());
+    const { evidence } = await must(first('POST', `/v1/guards/${guard}/abort`));
+    expect(String(evidence).includes('which somebody else has set')).toBe(!isOwn);
+    expect(await isSent()).toBe(isOwn);
+  });
+
+  it("a rollback restores it only together with the team's value", async () => {
+    const { admin, revision, isSent, replaceByAdmin } = await remove();
+    await replaceByAdmin();
+    expect((await admin('POST', '/v1/config/rollback', { revision, keep: ['certificates'] })).status).toBe(409);
+    await must(admin('POST', '/v1/config/rollback', { revision, keep: [] }));
+    expect(await isSent()).toBe(true);
+  });
 });
 
 it.for([SECRET, '/v1/secrets/new'])('refuses an encrypted value for %s, which a team need not know', async (path) => {

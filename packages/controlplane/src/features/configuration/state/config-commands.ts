@@ -127,6 +127,8 @@ function planRollback(state: ReadonlyState, command: ConfigRollback, level: numb
   const validated = validateRelations(document, level);
   if (!validated.ok) return invalidConfig(validated.errors);
   const planned = planTarget(state, document, validated.warnings);
+  const error = callHooks(state, 'restoreError', state, planned.plan, command.revision + 1).find(Boolean);
+  if (error) return refused('CONFLICT', `${error}; to restore its earlier value too, use --exact`);
   return { ...planned, summary: `back to revision ${command.revision}: ${planned.summary}` };
 }
 

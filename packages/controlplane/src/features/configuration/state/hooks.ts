@@ -31,6 +31,8 @@ export interface ConfigurationHooks {
   readonly afterRollback?: (context: Context, revision: number) => void;
   /** Called right before a guard commits the plan that undoes these revisions. */
   readonly beforeGuardUndo?: (context: Context, revisions: readonly number[], plan: ConfigPlan) => void;
+  /** Returns why a plan must not undo the changes from `revision` on, or null. */
+  readonly restoreError?: (state: ReadonlyState, plan: ConfigPlan, revision: number) => string | null;
   /** Returns the revisions that have replaced a value of the secret which a guard may still restore. */
   readonly undoableRevisions?: (state: ReadonlyState, secret: string) => number[];
   /** Returns a digest of all apps, with which a command detects a concurrent change to any of them. */

@@ -100,6 +100,9 @@ function planUndo(state: ReadonlyState, row: GuardRow, cause: Cause): Undo {
   const { edits, kept, planned } = complete.planned.ok ? complete : attempt(true);
   const undo = { planned, kept: withPaths(row.kept, current, kept) };
   if (!planned.ok) return undo;
+  const [{ revision: first } = row] = withTakenOver(state, row);
+  const error = callHooks(state, 'restoreError', state, planned.plan, first).find(Boolean);
+  if (error) return { ...undo, objection: error };
   const undone = documentWith(state, planned.plan);
   const access = accessEdits(edits, current, undone);
   const reopened = withPaths([], current, access);

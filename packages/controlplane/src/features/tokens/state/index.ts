@@ -6,7 +6,7 @@ import { commandSchema, countField } from '../../../state/command-schema.ts';
 import type { StateFeature } from '../../../state/feature.ts';
 import { Table } from '../../../state/table.ts';
 import type { TokensCommand } from './commands.ts';
-import { forgetRemoved, recordAuthor, trackOwners } from './owners.ts';
+import { forgetRemoved, recordAuthor, restoreError, trackOwners } from './owners.ts';
 import type { TokensTables } from './tables.ts';
 import { applyCreate, applyRevoke } from './tokens.ts';
 
@@ -53,6 +53,7 @@ export const tokensState: StateFeature<TokensCommand, TokensTables> = {
   },
   onResourceStored: recordAuthor,
   afterPlan: trackOwners,
+  restoreError,
   afterCommand(state, changes) {
     if (state.scopedItems.size > 0) forgetRemoved(state, changes.items);
   },

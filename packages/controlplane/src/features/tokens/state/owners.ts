@@ -2,10 +2,12 @@
  * Records which team has stored a secret or certificate. That team may send a secret to its own backends, so an earlier
  * value must return together with its owner.
  */
-import { LEVEL_OF } from '@flotilla/shared';
+import { LEVEL_OF, type StoredListener } from '@flotilla/shared';
+import { filtersOf, secretsOfPool } from '@flotilla/shared/schema';
 import type { Context } from '../../../state/context.ts';
 import { clusterLevel } from '../../../state/feature-level.ts';
 import { callHooks } from '../../../state/feature.ts';
+import type { PoolRow } from '../../../state/rows.ts';
 import type { ReadonlyState, State } from '../../../state/state.ts';
 import { type ConfigPlan, readHistory } from '../../configuration/state/index.ts';
 import { matchesAny } from './patterns.ts';
@@ -26,9 +28,11 @@ export function recordAuthor({ state, author }: Context, key: string, isCreated:
 
 /** Returns the apps of the team that owned a secret just before a revision, or undefined if no team did. */
 export function ownerBefore(state: ReadonlyState, name: string, revision: number): readonly string[] | undefined {
-  for (const [at, owners] of state.formerOwners.entries()) {
-    const owner = Number(at) >= revision && owners.find(({ secret }) => secret === name);
-    if (owner) return owner.apps ?? undefined;
+  for (const { revision: at, undo } of readHistory(state).toReversed()) {
+    if (at < revision) continue;
+    const owner = state.formerOwners.get(String(at))?.find(({ secret }) => secret === name);
+    // Older versions recorded no owners, but one could change only when the name was created again.
+    if (owner !== undefined || undo.secrets?.[name] === null) return owner?.apps ?? undefined;
   }
   return state.scopedItems.get(`secret/${name}`);
 }
@@ -49,6 +53,37 @@ export function trackOwners({ state, index, action }: Context, { secrets }: Conf
     if (apps) scopedItems.set(`secret/${name}`, apps);
     else scopedItems.delete(`secret/${name}`);
   }
+}
+
+const sentToProviders = (listener: StoredListener | null | undefined): string[] =>
+  (listener ? filtersOf(listener) : []).flatMap((filter) => (filter.type === 'oidc' && filter.clientSecret) || []);
+
+const sentToBackends = (pool: PoolRow | null | undefined): string[] => (pool ? secretsOfPool(pool) : []);
+
+function added(before: readonly string[], after: readonly string[]): string[] {
+  const count = (names: readonly string[], name: string): number => names.filter((each) => each === name).length;
+  return after.filter((name) => count(after, name) > count(before, name));
+}
+
+/** A restored health check or login must not send a team's backend the value that somebody else has stored since. */
+export function restoreError(state: ReadonlyState, plan: ConfigPlan, revision: number): string | null {
+  if (clusterLevel(state) < LEVEL_OF.storedItems) return null;
+  const sent = [
+    ...Object.entries(plan.pools).map(([name, row]) =>
+      added(sentToBackends(state.pools.get(name)), sentToBackends(row)),
+    ),
+    ...Object.entries(plan.listeners).map(([name, row]) =>
+      added(sentToProviders(state.listeners.get(name)), sentToProviders(row)),
+    ),
+  ];
+  const foreign = sent.flat().find((name) => {
+    const [before, now] = [ownerBefore(state, name, revision), state.scopedItems.get(`secret/${name}`)];
+    const isKnown = before === undefined || now?.every((app) => matchesAny(before, app)) === true;
+    return !isKnown && !Object.hasOwn(plan.secrets, name);
+  });
+  return foreign === undefined
+    ? null
+    : `a team's server would get the secret ${foreign}, which somebody else has set since`;
 }
 
 /** A name that becomes free must not give its next owner's item to the team that had it before. */

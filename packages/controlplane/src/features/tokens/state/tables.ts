@@ -28,7 +28,7 @@ export interface TokensTables {
    * while nothing uses it.
    */
   readonly scopedItems: Table<readonly string[]>;
-  /** The rows of `scopedItems` that the secrets of a revision had before it, by revision, oldest first. */
+  /** The rows of `scopedItems` that the secrets of a revision had before it, by revision. */
   readonly formerOwners: Table<readonly { readonly secret: string; readonly apps: readonly string[] | null }[]>;
   /** The latest tokens for apps that have ended, by log index, so that their teams keep their changes and guards. */
   readonly formerTokens: Table<TokenPeriod>;
