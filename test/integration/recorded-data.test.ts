@@ -47,6 +47,8 @@ const UNRECORDED_TABLES = [
   // These need several nodes, a virtual address, a restore, learned cookies, or resources from Kubernetes.
   ...['absentMembers', 'allocations', 'cookiePools', 'listenerFailures', 'machines', 'rejections', 'standings'],
   'tokenOffsets',
+  // No release has this one yet.
+  'formerOwners',
 ];
 
 describe.each(Object.values(RELEASES))('the recording of $version', (release) => {
