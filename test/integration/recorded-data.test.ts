@@ -47,7 +47,7 @@ const UNRECORDED_TABLES = [
   // These need several nodes, a virtual address, a restore, learned cookies, or resources from Kubernetes.
   ...['absentMembers', 'allocations', 'cookiePools', 'listenerFailures', 'machines', 'rejections', 'standings'],
   'tokenOffsets',
-  // No release has this one yet.
+  // This table is newer than the previous release, so its recording has no such rows.
   'formerOwners',
 ];
 
