@@ -31,6 +31,7 @@ export type MixedReleases = MixedServers | MixedPools;
  * | `served`, `slow` | it has worked, within a second or later |
  * | `redirected` | it was sent to another page within a second |
  * | `failed`, `refused`, `missing` | an error of the backend, a 4xx, or a 404 for anything but a static file |
+ * | `denied` | a 401 or 403 in a pool with affinity, whose backends have different visitors |
  * | `hung` | it was still open after three seconds. Its end is counted too |
  * | `abandoned` | the client left before the response |
  * | `lost` | a static file was missing, and the other release has served it |
@@ -41,6 +42,7 @@ export const KIND_RESULTS = [
   'redirected',
   'failed',
   'refused',
+  'denied',
   'missing',
   'hung',
   'abandoned',

@@ -85,6 +85,35 @@ it('continues if both releases begin to refuse a kind', () => {
   expect(deploy(always({ 'GET /api refused': 2 }), old).result).toBe('continue after 15 s');
 });
 
+describe('in a pool with affinity', () => {
+  const anonymous = (ticks: number): Extra => every(ticks, { 'GET /account denied': 1 });
+  const withMembers =
+    (others: Extra): Extra =>
+    (tick) => ({ 'GET /account served': 2, ...others(tick) });
+
+  it.each<[string, Extra, Extra]>([
+    ['a few anonymous visitors', anonymous(10), anonymous(10)],
+    ['many anonymous visitors', always({ 'GET /account denied': 5 }), always({ 'GET /account denied': 5 })],
+    ['all anonymous visitors', anonymous(10), () => ({})],
+  ])('continues if the members stay on the old server and the new one denies %s', (_, own, old) => {
+    expect(deploy(own, withMembers(old))).toMatchObject({
+      result: expect.stringMatching(/^continue/),
+      unproven: [expect.stringMatching(/^GET .account: \d+ requests to the new release got a 401 or 403/)],
+    });
+  });
+
+  it('stops a release that denies its new members too', () => {
+    const { result } = deploy(always({ 'GET /account denied': 2 }), withMembers(anonymous(10)));
+    expect(result).toMatch(/^4xx .account a/);
+  });
+
+  it('does not excuse denials with those that the nodes had counted long before', () => {
+    const pool = new SampledPool([], { z: { 'GET /account served': 100_000, 'GET /account denied': 5_000 } });
+    const load: Load = () => ({ a: { ...HOME, 'GET /account denied': 2 }, z: { ...HOME, 'GET /account served': 2 } });
+    expect(pool.deploy('a', load, LAST)).toMatch(/^4xx .account a/);
+  });
+});
+
 it.each([
   [0, /^errors .cart a/],
   [100, /^continue/],

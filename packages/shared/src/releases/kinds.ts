@@ -56,12 +56,13 @@ export const BAD_RESULTS = {
   hung: { accept: 'hanging', text: 'hang', usualRatio: 0.02 },
   abandoned: { accept: 'abandoned', text: 'were abandoned by their clients', usualRatio: 0.25 },
   refused: { accept: '4xx', text: 'got a 4xx', usualRatio: 0.25 },
+  denied: { accept: '4xx', text: 'got a 401 or 403', usualRatio: 0.25 },
   missing: { accept: '4xx', text: 'got a 404', usualRatio: 0.25 },
   redirected: { accept: 'redirects', text: 'got a redirect', usualRatio: 0.25 },
   lost: { accept: '4xx', text: 'were missing', usualRatio: 0.25 },
 } as const;
 type BadResult = keyof typeof BAD_RESULTS;
-const RUN_RESULTS = ['failed', 'hung', 'abandoned', 'refused', 'missing', 'redirected'] as const;
+const RUN_RESULTS = ['failed', 'hung', 'abandoned', 'refused', 'denied', 'missing', 'redirected'] as const;
 
 /** The assumed ratio weighs as much as this many requests. */
 const ASSUMED_COUNT = 2;
@@ -85,10 +86,15 @@ export interface Doubt {
   readonly strength: keyof typeof CHANCES | null;
 }
 
-export interface Comparison {
+export interface AllHistories {
   readonly old: Histories;
+  /** Of the previous release, without what the nodes had counted before the comparison began. */
+  readonly meanwhile: Histories;
   /** Of all servers with the new release. */
   readonly renewed: Histories;
+}
+
+export interface Comparison extends AllHistories {
   /** Set if only samples of the previous release are known, which miss its rare kinds: its share of errors. */
   readonly sampledErrorRatio?: number | undefined;
   readonly max4xxRatio?: number | undefined;
@@ -116,7 +122,7 @@ export function findDoubts(comparison: Comparison, own?: Histories): Doubt[] {
 type Suspect = History & Pick<Doubt, 'kind' | 'result'> & { readonly isFirst: boolean };
 
 function doubtAbout(comparison: Comparison, { kind, result, isFirst, run, sinceMs }: Suspect): Doubt | null {
-  const { old, renewed, sampledErrorRatio = 1, max4xxRatio, nowMs } = comparison;
+  const { old, meanwhile, renewed, sampledErrorRatio = 1, max4xxRatio, nowMs } = comparison;
   const [count, before] = [run[result], old.get(kind) ?? NO_HISTORY];
   const { served, bad } = split(before.total, result, run.slow > 0);
   const requestsCount = countOf(totalIn(renewed, ALL));
@@ -139,7 +145,9 @@ function doubtAbout(comparison: Comparison, { kind, result, isFirst, run, sinceM
   const isRemoval = result === 'missing' && !/^(POST|PUT|PATCH|DELETE|UPGRADE) \*\*$/.test(kind);
   const minRatio = BAD_RESULTS[result].accept === '4xx' ? (max4xxRatio ?? (isRemoval ? MISSING_RATIO : 0)) : 0;
   const isNarrow = isOwnFault ? pathOf(kind).startsWith('/') : isExact(kind) && !isRemoval;
-  const minCount = kind === ALL ? EVIDENCE_MIN_COUNT : isNarrow ? 1 : ERRORS_MIN_COUNT;
+  const usualMinCount = kind === ALL ? EVIDENCE_MIN_COUNT : isNarrow ? 1 : ERRORS_MIN_COUNT;
+  // Affinity keeps the members on the previous release, so only the anonymous visitors of both can be compared.
+  const minCount = result === 'denied' ? EVIDENCE_MIN_COUNT + 2 * totalIn(meanwhile, kind).denied : usualMinCount;
   const strengthOf = (): Doubt['strength'] => {
     if (count <= minRatio * requestsCount) return null;
     if (count < minCount) return count >= TREND_MIN_COUNT && (kind === ALL || !isRemoval) ? 'possible' : null;

@@ -30,7 +30,7 @@ export class PoolTraffic {
   readonly accepted: readonly string[];
   /** Whether any request has ended since the first sample, or the caller has seen an open one. */
   hasTraffic = false;
-  readonly histories: Record<'old' | 'renewed', kinds.Histories> = { old: new Map(), renewed: new Map() };
+  readonly histories: kinds.AllHistories = { old: new Map(), meanwhile: new Map(), renewed: new Map() };
   readonly #acceptedPaths: readonly string[];
   /** The backends that do not count as old, because they are being deployed or may have a broken release. */
   readonly #excluded = new Set<string>();
@@ -82,11 +82,12 @@ export class PoolTraffic {
   }
 
   #addOld(id: string, growth: Growth, atMs: number): void {
+    const judged = growth.kinds.filter(([kind]) => !this.#acceptedPaths.includes(kinds.pathOf(kind)));
+    kinds.record(this.histories.old, judged, atMs);
+    if (this.#old.has(id)) kinds.record(this.histories.meanwhile, judged, atMs);
     const old = this.#old.getOrInsert(id, { total: NO_COUNTS, bins: [] });
     old.total = sum(old.total, growth.counts);
     old.bins = [...old.bins.filter((bin) => bin.atMs > atMs - RISE_MS), { ...growth.counts, atMs }];
-    const judged = growth.kinds.filter(([kind]) => !this.#acceptedPaths.includes(kinds.pathOf(kind)));
-    kinds.record(this.histories.old, judged, atMs);
   }
 
   /** What the previous release has never served, such as the odd requests of a bot, is no fault of the new one. */

@@ -14,6 +14,7 @@ const OUTCOME_OF: Readonly<Record<string, string>> = {
   redirected: 'redirect',
   failed: 'server-error',
   refused: 'client-error',
+  denied: 'client-error',
   missing: 'client-error',
   lost: 'client-error',
   abandoned: 'client-abort',

@@ -62,10 +62,11 @@ export class ReleaseTrial implements Trial {
   end(outcome: OutcomeName | null): void {
     this.#timer.cancel();
     if (outcome === null) return;
-    const { attemptStatus: status } = this.#exchange;
+    const { attemptStatus: status, pool } = this.#exchange;
     const { fault, phase } = OUTCOMES[outcome];
     if (fault === 'backend') this.#count(outcome === 'upstream-stalled' ? 'abandoned' : 'failed');
     else if (status === 404) this.#count('missing');
+    else if ((status === 401 || status === 403) && pool?.spec.affinity) this.#count('denied');
     else if (fault === 'client' && phase === 'done') this.#count('refused');
     else if (status === 0 && outcome === 'client-abort') this.#count('abandoned');
     else if (status > 0 && this.#exchange.upgradeRequested) this.#count('refused');

@@ -143,6 +143,16 @@ describe('in a pool with two releases', () => {
     expect(countsOf(proxy)).toEqual({ 'b1 POST /old served': 1, 'b2 POST /old refused': 1 });
   });
 
+  it.each([
+    [401, 'denied'],
+    [403, 'denied'],
+    [400, 'refused'],
+  ])('counts status %i as %s in a pool with affinity', async (newStatus, result) => {
+    const { proxy } = await deploying({ newStatus, pool: { affinity: affinitySpec() } });
+    await sendTwice(proxy, '/old', { method: 'POST' });
+    expect(countsOf(proxy)).toEqual({ 'b1 POST /old served': 1, [`b2 POST /old ${result}`]: 1 });
+  });
+
   it('counts a sample of the kinds at other times', async () => {
     const { proxy } = await deploying({ mixed: [], newStatus: 403 });
     await send(proxy.port, '/old', { method: 'POST' });
