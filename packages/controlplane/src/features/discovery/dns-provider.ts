@@ -34,8 +34,8 @@ interface TrackedPool {
   isBusy: boolean;
   /** True if the last addresses were those of Docker's containers. */
   isDocker?: boolean;
-  /** The addresses that have failed since the last lookup began, and whether each has refused a connection. */
-  readonly failed: Map<string, boolean>;
+  /** True if an address has failed since the last lookup began. */
+  hasFailure: boolean;
   /** When such failures have last caused a lookup. */
   hurriedMs: number;
   /** When the current series of failed or partial lookups began, or null if the last lookup succeeded in full. */
@@ -85,7 +85,7 @@ export class DnsProvider implements Provider<DnsResult> {
     }
     this.#revision = state.meta.revision;
     for (const tracked of this.#tracked.values()) {
-      if (tracked.failed.size > 0 && !tracked.isBusy && nowMs - tracked.hurriedMs >= FAILURE_LOOKUP_PAUSE_MS) {
+      if (tracked.hasFailure && !tracked.isBusy && nowMs - tracked.hurriedMs >= FAILURE_LOOKUP_PAUSE_MS) {
         tracked.hurriedMs = nowMs;
         tracked.dueMs = Math.min(tracked.dueMs, nowMs);
       }
@@ -102,9 +102,10 @@ export class DnsProvider implements Provider<DnsResult> {
     const tracked = this.#tracked.get(pool);
     const address = this.#host.state.backends.get(backendKey(pool, id))?.config.address;
     if (tracked === undefined || address === undefined) return;
-    const isFirst = tracked.failed.size === 0;
-    tracked.failed.set(address, isRefused || tracked.failed.get(address) === true);
-    if (isFirst) this.poll();
+    if (isRefused) tracked.known.noteRefused(address, performance.now());
+    if (tracked.hasFailure) return;
+    tracked.hasFailure = true;
+    this.poll();
   }
 
   #track(row: PoolRow, nowMs: number): void {
@@ -124,7 +125,7 @@ export class DnsProvider implements Provider<DnsResult> {
     const { items, absenceMs } = storedResult(this.#host.state, name, source);
     const known = new KnownBackends(items, absenceMs, (address) => isUp(this.#host.state, name, address));
     const fresh = { pool: name, source, known, row, discover, dueMs: nowMs, isBusy: false, failingSinceMs: null };
-    this.#tracked.set(name, { ...fresh, failed: new Map(), hurriedMs: -Infinity });
+    this.#tracked.set(name, { ...fresh, hasFailure: false, hurriedMs: -Infinity });
   }
 
   #forget(pool: string): void {
@@ -149,8 +150,7 @@ export class DnsProvider implements Provider<DnsResult> {
 
   async #refresh(tracked: TrackedPool): Promise<void> {
     const { pool, discover, row, known } = tracked;
-    for (const [address, isRefused] of tracked.failed) if (isRefused) known.noteRefused(address, performance.now());
-    tracked.failed.clear();
+    tracked.hasFailure = false;
     const answer = await lookUp(discover).catch((error: unknown) => error as Error);
     // Discard the result if the term or the pool has changed. The pool is then looked up again.
     if (this.#tracked.get(pool) !== tracked || tracked.row !== row) return;

@@ -50,6 +50,7 @@ export class KnownBackends {
     return this.#known.values().some(isMissing);
   }
 
+  /** Call it without delay, or a server that has recovered meanwhile counts as one that has just stopped. */
   noteRefused(address: string, nowMs: number): void {
     const known = this.#known.get(address);
     known?.failures.add('refused');
