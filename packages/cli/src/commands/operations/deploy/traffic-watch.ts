@@ -11,7 +11,7 @@ import {
   PoolTraffic,
 } from '@flotilla/shared/releases';
 import { FAILOVER } from '../../../limits.ts';
-import { remark } from '../../../output/index.ts';
+import { backendName, remark } from '../../../output/index.ts';
 import { pages } from '../../../releases/index.ts';
 import { Deadline, NotYet, waitFor } from '../../../wait.ts';
 import type { DeployContext } from './context.ts';
@@ -229,7 +229,8 @@ export class TrafficWatch {
           isOutage: true,
           text: `${targetOf(each)} has failed since its deployment: ${each.reason}`,
         }));
-      const named = found.map((finding) => ({ ...finding, text: `pool ${pool}: ${finding.text}` }));
+      const withNames = (text: string): string => text.replace(/[\w-]+/g, (backend) => backendName({ pool, backend }));
+      const named = found.map((finding) => ({ ...finding, text: `pool ${pool}: ${withNames(finding.text)}` }));
       return [...failed, ...named].map((finding) => ({ ...finding, pool }));
     });
   }
