@@ -15,6 +15,8 @@ const ESCALATION_MS = 45_000;
 const ABANDONED_MS = 80_000;
 /** A fault may still be announced this long after its repair. */
 const LATE_MESSAGE_MS = 90_000;
+/** Without checks, a private address that DNS omits leaves the pool if it has refused a connection within this time. */
+const STOPPED_MS = 30_000;
 const [CART_OUTAGE_MS, NIGHT_MS, LAST_CERTIFICATE_MS, DEAD_SERVER_MS] = [20_000, 60_000, 8_000, 12_000];
 const [SURGE_MS, SURGE_VISIT_EVERY_MS] = [60_000, 36];
 /** If this share of the requests fails, a warning is not enough. */
@@ -73,7 +75,7 @@ async function repairServers(site: Site, kind: string): Promise<void> {
 
 async function areServersUp({ company, name }: Site): Promise<boolean> {
   const { items } = (await company.cluster.request('GET', `/v1/health?pool=${name}`)) as ApiResponse<'GET /v1/health'>;
-  return items.every(({ verdict }) => verdict === 'up');
+  return items.every(({ verdict, observers }) => verdict === 'up' && observers.every(({ ok }) => ok));
 }
 
 /** No critical problem may end before the repair, regardless of the remaining visitors and their responses. */
@@ -124,6 +126,11 @@ export async function outage(
   // While all servers are down, all are tried. The first that is up then takes over the sessions of the others.
   await site.until(RECOVERY_MS, () => areServersUp(site).catch(() => false));
   await site.confirm('served', RECOVERY_MS);
+  if (kind === 'dead' && site.spec.discovery === 'some' && site.spec.check === 'none') {
+    site.allow({ movesSessions: true });
+    await site.pass(STOPPED_MS);
+    site.settle();
+  }
   return !wasAnnounced && kind !== 'cart';
 }
 

@@ -211,6 +211,7 @@ export class Visitors {
         .some((intent) => intent.movesSessions || !intent.isSound || intent.isDeleted);
       if (status === 403 && page !== null && (page.server === session.server || !mayMove)) {
         const where = page.server === session.server ? 'their own server' : 'another server';
+        site.note(`${member.user} had logged in at ${session.server}, and has now reached ${page.server}`);
         site.report(new Broken('served', `a member is logged out, and gets 403 for /account from ${where}`));
       }
       await send('GET', '/favicon.ico', [404]);
