@@ -27,7 +27,7 @@ function deploy(own: Extra, old: Extra, accepted: string[] = []) {
     (tick) => ({ a: { ...HOME, ...own(tick) }, z: { ...HOME, ...old(tick + 30) } }),
     LAST,
   );
-  return { result, ...describeKinds(pool.traffic, pool.nowMs) };
+  return { pool, result, ...describeKinds(pool.traffic, pool.nowMs) };
 }
 
 const CART = every(10, { 'GET /cart served': 1 });
@@ -105,6 +105,24 @@ describe('in a pool with affinity', () => {
   it('stops a release that denies its new members too', () => {
     const { result } = deploy(always({ 'GET /account denied': 2 }), withMembers(anonymous(10)));
     expect(result).toMatch(/^4xx .account a/);
+  });
+
+  it.each([
+    ['served', /^continue after 10.5 s/],
+    ['denied', /^4xx .account a after 60 s/],
+  ])('waits for a member of a quiet site once the last old server is out, who is %s', (result, expected) => {
+    const { pool } = deploy(anonymous(4), withMembers(anonymous(10)));
+    const load: Load = (tick) => ({ a: { ...HOME, [`GET /account ${result}`]: Number(tick % 30 === 21) } });
+    expect(pool.watch('a', load, { lastOld: 'out' })).toMatch(expected);
+  });
+
+  it('expects more anonymous visitors at a pool that has most of a shift', () => {
+    const load: Load = () => ({
+      a: { ...HOME, 'GET /account denied': 9 },
+      z: { ...HOME, 'GET /account served': 20, 'GET /account denied': 1 },
+    });
+    const resultOf = (newShare: number): string => new SampledPool().deploy('a', load, { ...LAST, newShare });
+    expect([resultOf(0.9), resultOf(0.5)]).toEqual([expect.stringMatching(/^continue/), expect.stringMatching(/^4xx/)]);
   });
 
   it('does not excuse denials with those that the nodes had counted long before', () => {

@@ -98,6 +98,8 @@ export interface Comparison extends AllHistories {
   /** Set if only samples of the previous release are known, which miss its rare kinds: its share of errors. */
   readonly sampledErrorRatio?: number | undefined;
   readonly max4xxRatio?: number | undefined;
+  /** The share of new visitors that reach the new release; half by default. With 1, it has all sessions too. */
+  readonly newShare?: number | undefined;
   readonly nowMs: number;
 }
 
@@ -122,7 +124,7 @@ export function findDoubts(comparison: Comparison, own?: Histories): Doubt[] {
 type Suspect = History & Pick<Doubt, 'kind' | 'result'> & { readonly isFirst: boolean };
 
 function doubtAbout(comparison: Comparison, { kind, result, isFirst, run, sinceMs }: Suspect): Doubt | null {
-  const { old, meanwhile, renewed, sampledErrorRatio = 1, max4xxRatio, nowMs } = comparison;
+  const { old, renewed, sampledErrorRatio = 1, max4xxRatio, nowMs } = comparison;
   const [count, before] = [run[result], old.get(kind) ?? NO_HISTORY];
   const { served, bad } = split(before.total, result, run.slow > 0);
   const requestsCount = countOf(totalIn(renewed, ALL));
@@ -145,17 +147,26 @@ function doubtAbout(comparison: Comparison, { kind, result, isFirst, run, sinceM
   const isRemoval = result === 'missing' && !/^(POST|PUT|PATCH|DELETE|UPGRADE) \*\*$/.test(kind);
   const minRatio = BAD_RESULTS[result].accept === '4xx' ? (max4xxRatio ?? (isRemoval ? MISSING_RATIO : 0)) : 0;
   const isNarrow = isOwnFault ? pathOf(kind).startsWith('/') : isExact(kind) && !isRemoval;
-  const usualMinCount = kind === ALL ? EVIDENCE_MIN_COUNT : isNarrow ? 1 : ERRORS_MIN_COUNT;
-  // Affinity keeps the members on the previous release, so only the anonymous visitors of both can be compared.
-  const minCount = result === 'denied' ? EVIDENCE_MIN_COUNT + 2 * totalIn(meanwhile, kind).denied : usualMinCount;
+  const minCount = kind === ALL ? EVIDENCE_MIN_COUNT : isNarrow ? 1 : ERRORS_MIN_COUNT;
+  const mayBeAnonymous = result === 'denied' && count < anonymousLimit(comparison, kind);
   const strengthOf = (): Doubt['strength'] => {
     if (count <= minRatio * requestsCount) return null;
-    if (count < minCount) return count >= TREND_MIN_COUNT && (kind === ALL || !isRemoval) ? 'possible' : null;
-    if (isSure && nowMs - sinceMs >= (kind === ALL && isFirst ? OUTAGE_MS : RISE_MS)) return 'certain';
+    if (count < minCount || (mayBeAnonymous && comparison.newShare !== 1))
+      return count >= TREND_MIN_COUNT && (kind === ALL || !isRemoval) ? 'possible' : null;
+    if (isSure && !mayBeAnonymous && nowMs - sinceMs >= (kind === ALL && isFirst ? OUTAGE_MS : RISE_MS))
+      return 'certain';
     if (count > 1 && chance <= CHANCES.likely) return 'likely';
     return result === 'failed' || isCommon(old, kind) ? 'possible' : null;
   };
   return { kind, result, count, servedCount: served, isSlow: run.slow > 0, strength: strengthOf() };
+}
+
+/**
+ * Affinity keeps logged-in users on the previous release, so the new one may get only anonymous visitors. Fewer denials than
+ * this can be theirs. They stop a release only if it has had all users for a while, and has still served none.
+ */
+function anonymousLimit({ meanwhile, newShare = 0.5 }: Comparison, kind: string): number {
+  return EVIDENCE_MIN_COUNT + 2 * totalIn(meanwhile, kind).denied * (newShare < 1 ? newShare / (1 - newShare) : 1);
 }
 
 /** If the new release does respond in the end, only a kind that was prompt can be said to hang. */

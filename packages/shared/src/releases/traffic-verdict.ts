@@ -1,7 +1,17 @@
 /** Decides from real requests whether the new release serves as well as the previous one, with the rule of guards. */
 import { STALLED_AFTER_MS } from '../contract/index.ts';
 import * as rule from '../harm-rule.ts';
-import { ALL, BAD_RESULTS, type Doubt, findDoubts, isCommon, isExact, pathOf, servedKinds } from './kinds.ts';
+import {
+  ALL,
+  BAD_RESULTS,
+  type Comparison,
+  type Doubt,
+  findDoubts,
+  isCommon,
+  isExact,
+  pathOf,
+  servedKinds,
+} from './kinds.ts';
 import type { PoolTraffic } from './pool-traffic.ts';
 
 /** The values of `--accept` that are no pages. */
@@ -39,7 +49,7 @@ export interface Regression {
   readonly text: string;
 }
 
-export interface Inspection {
+export interface Inspection extends Pick<Comparison, 'newShare'> {
   /** The share of lost pages and files that the user has set as the limit. */
   readonly max4xxRatio?: number | undefined;
   /** Only one server still has the previous release. */

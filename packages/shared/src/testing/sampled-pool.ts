@@ -20,6 +20,12 @@ const OUTCOME_OF: Readonly<Record<string, string>> = {
   abandoned: 'client-abort',
 };
 
+interface WatchOptions {
+  readonly lastOld?: LastOld;
+  readonly watchMs?: number;
+  readonly newShare?: number;
+}
+
 export class SampledPool {
   readonly traffic: PoolTraffic;
   nowMs = 0;
@@ -58,18 +64,19 @@ export class SampledPool {
   }
 
   /** Returns a server with the new release, and watches it. */
-  deploy(id: string, load: Load, options: { lastOld?: LastOld; watchMs?: number } = {}): string {
+  deploy(id: string, load: Load, options: WatchOptions = {}): string {
     this.traffic.exclude(id);
     this.traffic.renew(id, this.nowMs);
     return this.watch(id, load, options);
   }
 
   /** Watches until there is a decision. To continue, `watchMs` must also pass. */
-  watch(id: string, load: Load, { lastOld = null as LastOld, watchMs = 0 } = {}): string {
+  watch(id: string, load: Load, options: WatchOptions = {}): string {
+    const { lastOld = null, watchMs = 0, newShare = lastOld === 'out' ? 1 : undefined } = options;
     const { traffic } = this;
     for (let tick = 1; ; tick++) {
       this.tick(load(tick));
-      const findings = inspect(traffic, { isBeforeLast: lastOld !== null, nowMs: this.nowMs });
+      const findings = inspect(traffic, { isBeforeLast: lastOld !== null, newShare, nowMs: this.nowMs });
       const requestsCount = traffic.renewed.get(id)?.total.requests ?? 0;
       const isEnough = !traffic.hasTraffic || (requestsCount >= 20 && (lastOld === null || !awaitsKind(traffic)));
       const waitedMs = tick * TICK_MS;

@@ -40,7 +40,8 @@ export class ShiftTraffic {
     const nowMs = performance.now();
     this.#dueMs = nowMs + SAMPLE_EVERY_MS;
     this.#traffic.add({ nodes: outcomes }, nowMs);
-    const inspection = { isBeforeLast: true, max4xxRatio: this.#max4xxRatio, nowMs };
+    const newShare = this.#shift.percent / 100;
+    const inspection = { isBeforeLast: true, newShare, max4xxRatio: this.#max4xxRatio, nowMs };
     const objections = inspect(this.#traffic, inspection).flatMap(({ accept, strength, text }) =>
       strength === 'slight'
         ? []

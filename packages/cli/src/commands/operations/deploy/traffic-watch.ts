@@ -212,7 +212,10 @@ export class TrafficWatch {
 
   #findings(isBeforeLast: boolean): PoolFinding[] {
     return [...this.#pools].flatMap(([pool, traffic]) => {
-      const found = inspect(traffic, { isBeforeLast, nowMs: performance.now() });
+      const hasOld = this.#inventory
+        .of(pool)
+        .some((each) => !traffic.renewed.has(each.id) && each.state !== 'maintenance' && !hasFailed(each));
+      const found = inspect(traffic, { isBeforeLast, newShare: hasOld ? undefined : 1, nowMs: performance.now() });
       // An ejection for errors that the old servers have too says nothing about the release.
       const isExcused = (backend: Backend): boolean =>
         backend.verdict === 'ejected' &&
