@@ -101,7 +101,7 @@ export class TrafficWatch {
   /** Returns what is already certain to be wrong with the deployed servers. */
   async recheck(): Promise<PoolFinding[]> {
     await Promise.all([this.sample(), this.#inventory.read()]);
-    return this.#findings(false).filter(({ strength }) => strength === 'certain');
+    return this.#findings(null).filter(({ strength }) => strength === 'certain');
   }
 
   /** Waits until the evidence allows the next step. Returns the findings that forbid it. */
@@ -112,7 +112,7 @@ export class TrafficWatch {
       this.#context.checkpoint();
       await Promise.all([this.sample(), health.hasPassed && this.#inventory.read()]);
       if (health.hasPassed) health.restart(HEALTH_EVERY_MS);
-      const findings = this.#findings(lastOld !== null);
+      const findings = this.#findings(lastOld);
       const busy = latest.filter(({ pool }) => this.of(pool).hasTraffic);
       const isEnough = busy.every((backend) => this.#hasEnough(backend, lastOld));
       const waitedMs = performance.now() - startMs;
@@ -172,7 +172,7 @@ export class TrafficWatch {
    */
   async lastChance(deployed: readonly Backend[]): Promise<PoolFinding[]> {
     const certain = await this.recheck();
-    const doubted = new Set(this.#findings(true).flatMap(({ pool, page }) => (page === undefined ? [] : pool)));
+    const doubted = new Set(this.#findings('out').flatMap(({ pool, page }) => (page === undefined ? [] : pool)));
     const latest = deployed.filter(
       (backend) => this.of(backend.pool).hasTraffic && (doubted.has(backend.pool) || !this.#hasEnough(backend, 'out')),
     );
@@ -210,12 +210,12 @@ export class TrafficWatch {
     }
   }
 
-  #findings(isBeforeLast: boolean): PoolFinding[] {
+  #findings(lastOld: LastOld): PoolFinding[] {
+    // With `--only`, old servers may keep their sessions in the last step, but no later one could stop the release.
+    const newShare = lastOld === 'out' ? 1 : undefined;
+    const inspection = { isBeforeLast: lastOld !== null, newShare, nowMs: performance.now() };
     return [...this.#pools].flatMap(([pool, traffic]) => {
-      const hasOld = this.#inventory
-        .of(pool)
-        .some((each) => !traffic.renewed.has(each.id) && each.state !== 'maintenance' && !hasFailed(each));
-      const found = inspect(traffic, { isBeforeLast, newShare: hasOld ? undefined : 1, nowMs: performance.now() });
+      const found = inspect(traffic, inspection);
       // An ejection for errors that the old servers have too says nothing about the release.
       const isExcused = (backend: Backend): boolean =>
         backend.verdict === 'ejected' &&
