@@ -88,7 +88,7 @@ export interface Doubt {
 
 export interface AllHistories {
   readonly old: Histories;
-  /** Of the previous release, without what the nodes had counted before the comparison began. */
+  /** The results of the previous release since the first sample, without what the nodes had counted before. */
   readonly meanwhile: Histories;
   /** Of all servers with the new release. */
   readonly renewed: Histories;
