@@ -272,7 +272,7 @@ export const FEATURE_LEVELS = [
   {
     level: 11,
     version: '0.9.0',
-    commit: null,
+    commit: '2db424c075931935f4b22df618996018700cf226',
     features: {
       evidence: 'Nodes tell the leader which kinds of request fail, and a recorded problem has what it waits for.',
       storedItems:
@@ -281,6 +281,14 @@ export const FEATURE_LEVELS = [
       coveredNames: 'A name that a wildcard of its certificate covers causes no warning about its challenge.',
       outagePages: 'A rollback keeps the cached pages of a pool whose backends are all down.',
     },
+    shims: [],
+    fallbacks: [],
+  },
+  {
+    level: 12,
+    version: '0.10.0',
+    commit: null,
+    features: {},
     shims: [],
     fallbacks: [],
   },
