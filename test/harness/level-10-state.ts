@@ -67,7 +67,7 @@ export class Level10State {
     const body = { host: APP_HOST, pathPrefix: '/today' };
     for (const purging of nodes) {
       this.#edition += 1;
-      await send(purging, 'POST', 'cache/purge', { body, token: this.#tokens.team });
+      await callApi(purging, 'POST', 'cache/purge', { body, token: this.#tokens.team });
       for (const { id, webPort } of nodes) {
         const isHit = async (): Promise<boolean> => {
           const page = await apiOf(`http://127.0.0.1:${webPort}`)('GET', '/today', { headers: { host: APP_HOST } });
@@ -83,8 +83,8 @@ export class Level10State {
     await deploy(node, ['m1', 'm2'], 'deployed');
     expect(await deploymentsOf(node)).toMatchObject({ releases: [] });
     const token = this.#tokens.team;
-    await send(node, 'PUT', 'secrets/news-key', { body: { value: 'second' }, token });
-    await send(node, 'DELETE', 'tokens/news-ci');
+    await callApi(node, 'PUT', 'secrets/news-key', { body: { value: 'second' }, token });
+    await callApi(node, 'DELETE', 'tokens/news-ci');
     expect((await node.call('GET', '/v1/apps/news', { token })).status).toBe(401);
   }
 
@@ -113,15 +113,15 @@ export class Level10State {
   }
 
   async #addTeam(node: ClusterNode, address: string): Promise<void> {
-    const create = async (body: object): Promise<string> => (await send(node, 'POST', 'tokens', { body })).token;
+    const create = async (body: object): Promise<string> => (await callApi(node, 'POST', 'tokens', { body })).token;
     this.#tokens = {
       team: await create({ name: 'news-ci', ...SCOPE }),
       revoked: await create({ name: 'news-leaked', ...SCOPE }),
       viewer: await create({ name: 'on-call', role: 'viewer', ttlMs: TOKEN_MS }),
     };
     // The secret must stay with the team after the token that created it is revoked.
-    await send(node, 'PUT', 'secrets/news-key', { body: { value: 'first' }, token: this.#tokens.revoked });
-    await send(node, 'DELETE', 'tokens/news-leaked');
+    await callApi(node, 'PUT', 'secrets/news-key', { body: { value: 'first' }, token: this.#tokens.revoked });
+    await callApi(node, 'DELETE', 'tokens/news-leaked');
     const app = {
       hosts: [APP_HOST],
       httpPort: WEB_PORT,
@@ -136,23 +136,25 @@ export class Level10State {
 
 /** Records a deployment that gives these backends the new release, with the requests that `flotilla deploy` sends. */
 async function deploy(node: ClusterNode, backends: readonly string[], status: string): Promise<void> {
-  const { token } = await send(node, 'POST', `leases/${LOCK}`, { body: { holder: 'deployer', ttlMs: 60_000 } });
-  const { id } = await send(node, 'POST', 'deployments', { body: { pool: 'mixed', lock: { name: LOCK, token } } });
+  const { token } = await callApi(node, 'POST', `leases/${LOCK}`, { body: { holder: 'deployer', ttlMs: 60_000 } });
+  const { id } = await callApi(node, 'POST', 'deployments', { body: { pool: 'mixed', lock: { name: LOCK, token } } });
   for (const backend of backends)
-    await send(node, 'PATCH', `pools/mixed/backends/${backend}/release`, { body: { deployment: id, release: 'new' } });
-  await send(node, 'POST', `deployments/${id}/end`, { body: { status, reason: '' } });
-  await send(node, 'DELETE', `leases/${LOCK}?token=${token}`);
+    await callApi(node, 'PATCH', `pools/mixed/backends/${backend}/release`, {
+      body: { deployment: id, release: 'new' },
+    });
+  await callApi(node, 'POST', `deployments/${id}/end`, { body: { status, reason: '' } });
+  await callApi(node, 'DELETE', `leases/${LOCK}?token=${token}`);
 }
 
 async function deploymentsOf(node: ClusterNode): Promise<object> {
   return {
-    records: (await send(node, 'GET', 'deployments?pool=mixed')).items,
-    releases: (await send(node, 'GET', 'pools/mixed/releases')).items,
+    records: (await callApi(node, 'GET', 'deployments?pool=mixed')).items,
+    releases: (await callApi(node, 'GET', 'pools/mixed/releases')).items,
   };
 }
 
 /** Returns the body of the response. The request is repeated if an election interrupts it. */
-async function send({ call }: ClusterNode, method: string, path: string, options: ApiRequestOptions = {}) {
+export async function callApi({ call }: ClusterNode, method: string, path: string, options: ApiRequestOptions = {}) {
   const headers = { 'idempotency-key': crypto.randomUUID() };
   const { body } = await waitFor(`${method} ${path}`, async () => {
     const response = await call(method, `/v1/${path}`, { ...options, headers });

@@ -6,6 +6,7 @@ import { Level7State } from './level-7-state.ts';
 import { Level8State } from './level-8-state.ts';
 import { Level9State } from './level-9-state.ts';
 import { Level10State } from './level-10-state.ts';
+import { Level11State } from './level-11-state.ts';
 import { type Release, releasedCode } from './released-code.ts';
 
 export const TEST_KEY = Buffer.alloc(32, 7).toString('base64');
@@ -19,6 +20,7 @@ export class ReleaseCluster {
   readonly #level8: Level8State | undefined;
   readonly #level9: Level9State | undefined;
   readonly #level10: Level10State | undefined;
+  readonly #level11: Level11State | undefined;
 
   private constructor(release: Release, cluster: Cluster, level5?: Level5State, level6?: Level6State) {
     this.cluster = cluster;
@@ -29,6 +31,7 @@ export class ReleaseCluster {
     this.#level8 = release.level >= 8 ? new Level8State(release.level) : undefined;
     this.#level9 = release.level >= 9 ? new Level9State() : undefined;
     this.#level10 = release.level >= 10 ? new Level10State() : undefined;
+    this.#level11 = release.level >= 11 ? new Level11State() : undefined;
   }
 
   /** Starts no node yet. The document of `options` must be a `storedDocument`. */
@@ -39,7 +42,10 @@ export class ReleaseCluster {
       ...options,
       code: await releasedCode(release.commit),
       settings: { ...level5?.settings, ...options.settings },
-      envOf: (id, directory) => level6?.envOf(id, directory) ?? { FLOTILLA_KEY: TEST_KEY },
+      envOf: (id, directory) => ({
+        ...(level6?.envOf(id, directory) ?? { FLOTILLA_KEY: TEST_KEY }),
+        ...options.envOf?.(id, directory),
+      }),
     });
     return new ReleaseCluster(release, cluster, level5, level6);
   }
@@ -51,7 +57,7 @@ export class ReleaseCluster {
 
   /** Adds the data of feature level 5 and later. */
   async populate(): Promise<void> {
-    for (const level of [this.#level5, this.#level7, this.#level8, this.#level9, this.#level10])
+    for (const level of [this.#level5, this.#level7, this.#level8, this.#level9, this.#level10, this.#level11])
       await level?.populate(this.cluster);
     // This level comes last, because its guards and its rotation must remain unfinished.
     await this.#level6?.populate(this.cluster, await releasedCode(this.#release.commit));
@@ -60,7 +66,15 @@ export class ReleaseCluster {
   /** Expects every node to serve that data, and the nodes to work together. */
   async expectServed(): Promise<void> {
     const { nodes } = this.cluster;
-    for (const level of [this.#level5, this.#level6, this.#level7, this.#level8, this.#level9, this.#level10])
+    for (const level of [
+      this.#level5,
+      this.#level6,
+      this.#level7,
+      this.#level8,
+      this.#level9,
+      this.#level10,
+      this.#level11,
+    ])
       if (level !== undefined) await Promise.all(nodes.map((node) => level.expectServed(node)));
     await this.#level8?.expectLinked(nodes);
     await this.#level10?.expectPurged(nodes);
@@ -68,13 +82,14 @@ export class ReleaseCluster {
 
   /**
    * Checks that the upgraded cluster can continue what was started under the release: a conditional write, an app, a
-   * block, a queued message, a deployment, guarded changes and a key rotation. Then stops n3 to check that its plug-in
-   * is closed.
+   * block, a queued message, a deployment, a team's secret, guarded changes and a key rotation. Then stops n3 to check
+   * that its plug-in is closed.
    */
   async expectFinishable(): Promise<void> {
     await this.#level7?.expectVersionAccepted(this.cluster.node('n1'));
     await this.#level9?.expectFinishable(this.cluster.node('n1'));
     await this.#level10?.expectFinishable(this.cluster.node('n1'));
+    await this.#level11?.expectFinishable(this.cluster.node('n1'));
     await this.#level6?.expectFinishable(this.cluster);
     await this.#level5?.expectPluginClosed(this.cluster.node('n3'));
   }
@@ -85,5 +100,6 @@ export class ReleaseCluster {
     this.#level6?.close();
     this.#level8?.close();
     this.#level10?.close();
+    this.#level11?.close();
   }
 }

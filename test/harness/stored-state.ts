@@ -6,7 +6,7 @@ import { Agent, request as requestHttp } from 'node:http';
 import type { BackendThread } from '@flotilla/cli/testing';
 import { CERTIFICATE_ONE, CERTIFICATE_TWO, waitFor } from '@flotilla/shared/testing';
 import type { ApiCall } from './api.ts';
-import type { Cluster } from './cluster.ts';
+import type { Cluster, ClusterNode } from './cluster.ts';
 import { targetsOf, TEST_HEALTH } from './cluster.ts';
 import { SessionClients } from './sessions.ts';
 
@@ -25,7 +25,9 @@ interface Amounts {
   readonly usersCount?: number;
   /** The writes or the ballast must be enough to trigger a snapshot. */
   readonly writesCount: number;
-  readonly ballastBytes: number;
+  readonly ballastBytes?: number;
+  /** The nodes that save a snapshot. The default is all of them. */
+  readonly snapshotting?: readonly ClusterNode[];
 }
 
 /**
@@ -113,11 +115,11 @@ const idempotentWrite = (call: ApiCall, at: number) =>
   });
 
 /**
- * Adds state to a cluster that runs `storedDocument`: sessions, a snapshot on every node, verdicts, idempotent results
+ * Adds state to a cluster that runs `storedDocument`: sessions, snapshots, verdicts, idempotent results
  * and a drain of the last node.
  */
 export async function populateState(cluster: Cluster, amounts: Amounts): Promise<SessionClients> {
-  const { usersCount = USERS, writesCount, ballastBytes } = amounts;
+  const { usersCount = USERS, writesCount, ballastBytes = 0, snapshotting = cluster.nodes } = amounts;
   await cluster.waitAllBackendsUp();
   const users = new SessionClients({ count: usersCount, header: HEADER, targets: targetsOf(cluster.nodes) });
   const leader = await cluster.leader();
@@ -134,7 +136,7 @@ export async function populateState(cluster: Cluster, amounts: Amounts): Promise
   await writeMany(leader.api, writesCount);
   if (ballastBytes > 0) await writeBallast(leader.call, ballastBytes);
   // Wait on each node, because a follower may lag behind.
-  for (const { process } of cluster.nodes) await process.waitForOutput('snapshot saved', SNAPSHOT_TIMEOUT_MS);
+  for (const { process } of snapshotting) await process.waitForOutput('snapshot saved', SNAPSHOT_TIMEOUT_MS);
   const certificate = await leader.call('PUT', '/v1/certificates/later', { body: CERTIFICATE_TWO });
   if (certificate.status !== 200) throw new Error(`no certificate was stored: ${JSON.stringify(certificate.body)}`);
   for (let at = 0; at < IDEMPOTENT_WRITES; at += 1) await idempotentWrite(leader.call, at);

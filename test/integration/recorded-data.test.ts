@@ -1,6 +1,6 @@
 /**
- * Opens what each release has left behind: a data directory, a backup, and a log in DynamoDB. The recordings are in
- * test/compatibility/data, so this needs no Git history and no code of the releases.
+ * Opens what each release has left behind: data directories, backups, and logs in etcd and DynamoDB. The recordings are
+ * in test/compatibility/data, so this needs no Git history and no code of the releases.
  */
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -9,15 +9,16 @@ import { describe, expect, it } from 'vitest';
 import { type Backup, captureBackup, ClusterStateMachine } from '@flotilla/controlplane/state';
 import { LevelStorage } from '@flotilla/raft';
 import { waitFor } from '@flotilla/shared/testing';
-import { DynamoTable } from '../compatibility/data/dynamodb-table.ts';
-import { extractRecording, logsOf, readLists, type Reported } from '../compatibility/data/recording.ts';
+import { BUILT_IN, idsOf, type Kind, kindsOf, networkOf, NEVER } from '../compatibility/data/kinds.ts';
+import { extractRecording, readLists, type Reported } from '../compatibility/data/recording.ts';
 import { apiOf } from '../harness/api.ts';
-import { Cluster, type ClusterNode } from '../harness/cluster.ts';
+import { Cluster } from '../harness/cluster.ts';
 import { send } from '../harness/level-5-state.ts';
 import { write } from '../harness/level-6-state.ts';
 import { flotilla, REPOSITORY } from '../harness/process.ts';
 import { CURRENT_FEATURE_LEVEL, PREVIOUS_RELEASE, type Release, RELEASES } from '../harness/released-code.ts';
 import { readStoredState } from '../harness/stored-state.ts';
+import { has } from '../interop/tools.ts';
 
 const CLOCK = new URL('../compatibility/data/recorded-clock.ts', import.meta.url);
 const POLL = { timeoutMs: 60_000, everyMs: 100 };
@@ -47,40 +48,46 @@ const UNRECORDED_TABLES = [
   // These need several nodes, a virtual address, a restore, learned cookies, or resources from Kubernetes.
   ...['absentMembers', 'allocations', 'cookiePools', 'listenerFailures', 'machines', 'rejections', 'standings'],
   'tokenOffsets',
-  // This table is newer than the previous release, so its recording has no such rows.
-  'formerOwners',
 ];
 
 describe.each(Object.values(RELEASES))('the recording of $version', (release) => {
-  it('replays the snapshot and the log to exactly the rows of its backup', async () => {
-    using recording = extract(release);
-    const { tables, meta, pins, index } = recording.backup;
-    const storage = new LevelStorage({ directory: join(recording.directory, 'n1/raft') });
-    await using _closed = { [Symbol.asyncDispose]: () => storage.close() };
-    const { snapshot, entries, firstIndex, faults } = await storage.open();
-    expect(faults).toEqual([]);
-    const machine = new ClusterStateMachine();
-    await machine.restore(snapshot!, storage.readSnapshot(snapshot!));
-    const results = machine.apply(entries.slice(snapshot!.index + 1 - firstIndex, index + 1 - firstIndex));
-    expect(results.filter((result) => result?.ok && result.changed).length, 'changes in the log').toBeGreaterThan(0);
-    expect(contentOf(machine)).toEqual({ meta, pins, tables: withRows(tables) });
-  });
+  const kinds = kindsOf(release);
 
-  it.each(logsOf(release))('starts with the data directory and the %s log, and serves what was stored', async (log) => {
-    await using table = log === 'dynamodb' ? await DynamoTable.create() : undefined;
-    await using cluster = await prepare();
-    const reported = extractRecording(release, log, cluster.directory);
-    await table?.writeItems(JSON.parse(readFileSync(join(cluster.directory, 'dynamodb.json'), 'utf8')));
-    const node = await start(cluster, reported, table?.env);
-    expect(await readStoredState(node.call, reported.state)).toMatchObject(reported.state);
+  it.for(kinds.filter(({ createDatabase }) => createDatabase === undefined))(
+    'replays each directory of $name to exactly the rows of the backup',
+    async (kind) => {
+      using recording = extract(release, kind);
+      const { tables, meta, pins, index } = recording.backup;
+      const snapshotIndexes = new Set<number>();
+      for (const [at, id] of idsOf(kind).entries()) {
+        const { machine, snapshotIndex } = await replay(join(recording.directory, id, 'raft'), index);
+        expect(contentOf(machine), id).toEqual({ meta, pins, tables: withRows(tables) });
+        expect(snapshotIndex === 0, `${id} has no snapshot`).toBe(kind.snapshotEvery[at] === NEVER);
+        snapshotIndexes.add(snapshotIndex);
+      }
+      expect(snapshotIndexes.size, 'different snapshots').toBe(kind.snapshotEvery.length);
+    },
+  );
+
+  it.for(kinds)('starts with the data of $name, and serves what was stored', async (kind, { skip }) => {
+    skip(kind.name === 'etcd' && !has('etcd'), 'etcd is not installed');
+    await using database = await kind.createDatabase?.();
+    await using cluster = await prepare(kind);
+    const reported = extractRecording(release, kind, cluster.directory);
+    await database?.writeItems(JSON.parse(readFileSync(join(cluster.directory, `${kind.name}.json`), 'utf8')));
+    await start(cluster, reported, database?.env);
+    for (const { id, call } of cluster.nodes)
+      expect(await readStoredState(call, reported.state), id).toMatchObject(reported.state);
+    const node = cluster.node('n1');
     expect(await readLists(node.call)).toMatchObject(without(VOLATILE_FIELDS, reported.lists));
-    expect((await node.call('DELETE', '/v1/members/n1/drain')).status).toBe(200);
-    await expectWorking(node, release);
+    expect((await node.call('DELETE', `/v1/members/${cluster.ids.at(-1)}/drain`)).status).toBe(200);
+    await expectWorking(cluster, release);
+    await cluster.converge();
   });
 
   it('restores the backup, and serves what was stored', async () => {
-    await using cluster = await prepare();
-    const reported = extractRecording(release, 'built-in', cluster.directory);
+    await using cluster = await prepare(BUILT_IN);
+    const reported = extractRecording(release, BUILT_IN, cluster.directory);
     const data = join(cluster.directory, 'n1');
     rmSync(data, { recursive: true });
     const env = { FLOTILLA_KEY_FILE: join(cluster.directory, 'n1.key') };
@@ -88,25 +95,40 @@ describe.each(Object.values(RELEASES))('the recording of $version', (release) =>
       env,
     });
     expect(code, stderr).toBe(0);
-    const node = await start(cluster, reported);
+    await start(cluster, reported);
+    const node = cluster.node('n1');
     expect(await readStoredState(node.call, reported.state)).toMatchObject({ ...reported.state, drains: [] });
     expect(await readLists(node.call)).toMatchObject(without(VOLATILE_IN_RESTORE, reported.lists));
-    await expectWorking(node, release);
+    await expectWorking(cluster, release);
   });
 });
 
 it('has rows of every table in the recording of the previous release', () => {
-  using recording = extract(PREVIOUS_RELEASE);
+  using recording = extract(PREVIOUS_RELEASE, BUILT_IN);
   const recorded = withRows(recording.backup.tables);
   const tables = Object.entries(new ClusterStateMachine().state).filter(([, value]) => 'oldestKey' in value);
   expect(tables.flatMap(([name]) => (name in recorded ? [] : name)).toSorted()).toEqual(UNRECORDED_TABLES.toSorted());
 });
 
-function extract(release: Release) {
+function extract(release: Release, kind: Kind) {
   const directory = mkdtempSync(join(tmpdir(), 'flotilla-recording-'));
-  extractRecording(release, 'built-in', directory);
+  extractRecording(release, kind, directory);
   const backup = JSON.parse(readFileSync(join(directory, 'backup.json'), 'utf8')) as Backup;
   return { directory, backup, [Symbol.dispose]: () => rmSync(directory, { recursive: true }) };
+}
+
+/** Applies a node's snapshot, if it has one, and its log up to `index`. */
+async function replay(directory: string, index: number) {
+  const storage = new LevelStorage({ directory });
+  await using _closed = { [Symbol.asyncDispose]: () => storage.close() };
+  const { snapshot, entries, firstIndex, faults } = await storage.open();
+  expect(faults).toEqual([]);
+  const machine = new ClusterStateMachine();
+  if (snapshot) await machine.restore(snapshot, storage.readSnapshot(snapshot));
+  const snapshotIndex = snapshot?.index ?? 0;
+  const results = machine.apply(entries.slice(snapshotIndex + 1 - firstIndex, index + 1 - firstIndex));
+  expect(results.filter((result) => result?.ok && result.changed).length, 'changes in the log').toBeGreaterThan(0);
+  return { machine, snapshotIndex };
 }
 
 function without(fields: Readonly<Record<string, string>>, lists: Reported['lists']): object {
@@ -128,35 +150,42 @@ function contentOf({ state }: ClusterStateMachine) {
   return { meta, pins, tables: withRows(tables) };
 }
 
-function prepare(): Promise<Cluster> {
+function prepare(kind: Kind): Promise<Cluster> {
+  const ids = idsOf(kind);
   return Cluster.prepare({
-    nodes: 1,
+    ids,
     backends: 0,
     settings: { pluginDir: join(REPOSITORY, 'test/compatibility/plugins') },
-    envOf: (id, directory) => ({ FLOTILLA_KEY_FILE: join(directory, `${id}.key`) }),
+    envOf: (id, directory) => ({
+      FLOTILLA_KEY_FILE: join(directory, `${id}.key`),
+      ...(ids.length > 1 && networkOf(id, kind)),
+    }),
   });
 }
 
-/** Starts the node at the time of the recording, and waits until it has raised the feature level. */
-async function start(cluster: Cluster, { timeMs }: Reported, env: object = {}): Promise<ClusterNode> {
-  const node = cluster.node('n1');
-  node.process.start({
-    ...env,
+/** Starts the nodes at the time of the recording, and waits until they have raised the feature level. */
+async function start({ nodes }: Cluster, { timeMs }: Reported, env: object = {}): Promise<void> {
+  const clock = {
     NODE_OPTIONS: `${process.env['NODE_OPTIONS'] ?? ''} --import=${CLOCK.href}`,
     FLOTILLA_TEST_CLOCK_OFFSET_MS: String(timeMs - Date.now()),
-  });
-  const isRaised = async () => (await node.call('GET', '/v1/upgrade')).body.featureLevel === CURRENT_FEATURE_LEVEL;
-  await waitFor(`feature level ${CURRENT_FEATURE_LEVEL}`, isRaised, POLL);
-  return node;
+  };
+  for (const node of nodes) node.process.start({ ...env, ...clock });
+  for (const { id, call } of nodes) {
+    const isRaised = async () => (await call('GET', '/v1/upgrade')).body.featureLevel === CURRENT_FEATURE_LEVEL;
+    await waitFor(`feature level ${CURRENT_FEATURE_LEVEL} on ${id}`, isRaised, POLL);
+  }
 }
 
 /** A node is ready only if it can decrypt all private keys and secrets. */
-async function expectWorking(node: ClusterNode, { level }: Release): Promise<void> {
-  await node.waitReady();
+async function expectWorking(cluster: Cluster, { level }: Release): Promise<void> {
+  await Promise.all(cluster.nodes.map((node) => node.waitReady()));
+  const first = cluster.node('n1');
   const route = { match: { path: '/new' }, redirect: { path: '/written', status: 308 } };
-  const { routes } = (await node.call('GET', '/v1/listeners/web')).body;
-  await write(node, 'PATCH', 'listeners/web?wait=all&changeApps=store,news', { routes: [route, ...routes] });
-  expect((await apiOf(`http://127.0.0.1:${node.webPort}`)('GET', '/new')).status).toBe(308);
-  // Before level 5, the secure listener has no filters and only a pool without live backends.
-  expect((await send(node, '/staff')).status).toBe(level >= 5 ? 401 : 503);
+  const { routes } = (await first.call('GET', '/v1/listeners/web')).body;
+  await write(first, 'PATCH', 'listeners/web?wait=all&changeApps=store,news', { routes: [route, ...routes] });
+  for (const node of cluster.nodes) {
+    expect((await apiOf(`http://127.0.0.1:${node.webPort}`)('GET', '/new')).status).toBe(308);
+    // Before level 5, the secure listener has no filters and only a pool without live backends.
+    expect((await send(node, '/staff')).status).toBe(level >= 5 ? 401 : 503);
+  }
 }

@@ -2,10 +2,11 @@
  * A recording is what a release left on disk, and what its API reported about it. It is stored as an archive that
  * `tar --zstd -tf FILE` lists:
  *
- *   n1/              the data directory of a single node, which is drained
- *   n1.key           its encryption keys
- *   backup.json      a backup with secrets, if the node has the built-in log
+ *   n1/ …            the data directory of each node. The last node is drained
+ *   n1.key …         their encryption keys
+ *   backup.json      a backup with secrets, if the log is built in
  *   dynamodb.json    the items of the table, if the log is in DynamoDB
+ *   etcd.json        the keys and values, if the log is in etcd
  *   reported.json    see `Reported`
  */
 import { execFileSync } from 'node:child_process';
@@ -15,18 +16,16 @@ import { constants, zstdCompressSync, zstdDecompressSync } from 'node:zlib';
 import type { ApiCall } from '../../harness/api.ts';
 import type { Release } from '../../harness/released-code.ts';
 import type { StoredState } from '../../harness/stored-state.ts';
-
-export type Log = 'built-in' | 'dynamodb';
+import type { Kind } from './kinds.ts';
 
 export interface Reported {
-  /** The time at which the node was stopped. */
+  /** The time at which the nodes were stopped. */
   readonly timeMs: number;
   readonly state: StoredState;
   /** See `readLists`. */
   readonly lists: Readonly<Record<string, unknown>>;
 }
 
-const EXTERNAL_LOG_LEVEL = 4;
 const COMPRESSION = { params: { [constants.ZSTD_c_compressionLevel]: 19 } };
 const TAR_MAX_BYTES = 2 ** 28;
 /** The routes that report stored data which `readStoredState` does not cover. */
@@ -35,21 +34,19 @@ const LISTS = [
   ...'guards leases providers sites tokens'.split(' '),
 ];
 
-export const logsOf = ({ level }: Release): Log[] =>
-  level >= EXTERNAL_LOG_LEVEL ? ['built-in', 'dynamodb'] : ['built-in'];
-
-const fileOf = ({ version }: Release, log: Log): string => join(import.meta.dirname, `${version}-${log}.tar.zst`);
+const fileOf = ({ version }: Release, { name }: Kind): string =>
+  join(import.meta.dirname, `${version}-${name}.tar.zst`);
 
 /** Archives the named entries of a directory, and returns the path of the archive. */
-export function saveRecording(release: Release, log: Log, directory: string, names: readonly string[]): string {
+export function saveRecording(release: Release, kind: Kind, directory: string, names: readonly string[]): string {
   const args = ['-c', '--owner=0', '--group=0', '--numeric-owner', '-C', directory, ...names];
-  const file = fileOf(release, log);
+  const file = fileOf(release, kind);
   writeFileSync(file, zstdCompressSync(execFileSync('tar', args, { maxBuffer: TAR_MAX_BYTES }), COMPRESSION));
   return file;
 }
 
-export function extractRecording(release: Release, log: Log, directory: string): Reported {
-  const input = zstdDecompressSync(readFileSync(fileOf(release, log)));
+export function extractRecording(release: Release, kind: Kind, directory: string): Reported {
+  const input = zstdDecompressSync(readFileSync(fileOf(release, kind)));
   execFileSync('tar', ['-x', '-f', '-', '--no-same-owner', '--touch', '-C', directory], { input });
   return JSON.parse(readFileSync(join(directory, 'reported.json'), 'utf8')) as Reported;
 }
