@@ -56,8 +56,8 @@ const SLOW_FILES = [
   'test/tasks/site-{changes,failures}.test.ts',
   // Kubernetes
   'test/integration/{kubernetes,kubernetes-address}.test.ts',
-  // Upgrades from releases before the previous one
-  'test/integration/{divergence-upgrade,maintenance}.test.ts',
+  // Interrupted maintenance
+  'test/integration/maintenance.test.ts',
   // BGP, the charts of the dashboard, imports and the example alerts
   'test/integration/{anycast,charts}.test.ts',
   'test/interop/{import,outages}.test.ts',

@@ -5,10 +5,10 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { Cluster } from '../harness/cluster.ts';
 import { flotilla, REPOSITORY } from '../harness/process.ts';
-import { hasRelease, releasedCode, RELEASES } from '../harness/released-code.ts';
+import { hasRelease, PREVIOUS_RELEASE, releasedCode } from '../harness/released-code.ts';
 import { waitFor } from '@flotilla/shared/testing';
 
-const { commit } = RELEASES['0.5.0'];
+const { commit } = PREVIOUS_RELEASE;
 
 function envOf(_id: string, directory: string) {
   const keyFile = join(directory, 'key');
@@ -65,7 +65,6 @@ it.runIf(hasRelease(commit))('reverts commits across an upgrade, a key rotation 
 
   await node.process.end();
   await start(REPOSITORY);
-  await waitFor('stored inputs', async () => (await node.call('GET', '/v1/config/inputs')).body.isSupported === true);
   // The padding makes this a large document, which takes its own way into the log.
   const padding = Array.from({ length: 10 }, (_, at) => ({ name: `padding${at}`, value: 'x'.repeat(30_000) }));
   const secrets = [{ name: 'shared', value: 'ours' }, ...padding];

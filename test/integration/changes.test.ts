@@ -10,7 +10,7 @@ import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
 import { freePorts } from '@flotilla/shared/testing';
 import { Cluster } from '../harness/cluster.ts';
 import { flotilla, REPOSITORY } from '../harness/process.ts';
-import { hasRelease, releasedCode, RELEASES } from '../harness/released-code.ts';
+import { hasRelease, PREVIOUS_RELEASE, releasedCode } from '../harness/released-code.ts';
 
 const ALICE = 'alice-has-a-long-token';
 const BOB = 'bob-has-a-long-token-too';
@@ -266,12 +266,12 @@ it('filters the history and audit log by author and time', async () => {
 });
 
 /** During an upgrade, the CLI is upgraded before the first node. */
-it.skipIf(!hasRelease(RELEASES['0.1.0'].commit))(
-  'runs the current CLI against a 0.1.0 node',
+it.skipIf(!hasRelease(PREVIOUS_RELEASE.commit))(
+  'runs the current CLI against a node of the previous release',
   async () => {
     await using old = await Cluster.prepare({ nodes: 1, backends: 1 });
     const [node] = old.nodes;
-    node!.process.code = await releasedCode(RELEASES['0.1.0'].commit);
+    node!.process.code = await releasedCode(PREVIOUS_RELEASE.commit);
     await old.backends[0]!.start();
     node!.process.start();
     await node!.waitReady();
@@ -286,7 +286,7 @@ it.skipIf(!hasRelease(RELEASES['0.1.0'].commit))(
     await runOnOld('apply', '--yes', '--merge', file);
     const pool = async () => (await node!.call('GET', '/v1/pools/api')).body;
     expect(await pool()).toMatchObject({ algorithm: 'random', backends: [{ weight: 50 }] });
-    expect((await runOnOld('rollback', String(body.revision))).stderr).toContain('older version');
+    await runOnOld('rollback', String(body.revision));
     expect(await pool()).toMatchObject({ algorithm: 'round-robin', backends: [{ weight: 50 }] });
     for (const args of [['status'], ['health'], ['history', String(body.revision)], ['explain', '/x']])
       await runOnOld(...args);

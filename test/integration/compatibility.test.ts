@@ -1,7 +1,7 @@
 /**
- * Checks that this version keeps the public interface of every release: routes, parameters, response fields, metrics,
- * commands, options, settings, the types for plug-ins, and the names in Kubernetes and Docker. The records in
- * test/compatibility were generated from each release's code. Additions are allowed. Also checks the responses against
+ * Checks that this version keeps the public interface of the previous release: routes, parameters, response fields,
+ * metrics, commands, options, settings, the types for plug-ins, and the names in Kubernetes and Docker. The record in
+ * test/compatibility was generated from that release's code. Additions are allowed. Also checks the responses against
  * their schemas.
  */
 import { readdirSync, readFileSync } from 'node:fs';
@@ -9,9 +9,10 @@ import { join } from 'node:path';
 import { beforeAll, expect, it } from 'vitest';
 import { type ObservedResponse, ResponseSchemas } from '../compatibility/response-schemas.ts';
 import { REPOSITORY } from '../harness/process.ts';
-import { RELEASES } from '../harness/released-code.ts';
+import { PREVIOUS_RELEASE } from '../harness/released-code.ts';
 import { breakingChanges } from '../compatibility/compare.ts';
 import { requestFacts } from '../compatibility/facts.ts';
+import { INTENDED_CHANGES } from '../compatibility/intended-changes.ts';
 import { DIRECTIONS, collectInterface } from '../compatibility/public-interface.ts';
 import type { PublicInterface } from '../compatibility/public-interface.ts';
 
@@ -56,19 +57,15 @@ it('responds on every route as the OpenAPI document describes', () => {
   expect(schemas.routes.filter((route) => !checked.has(route)).toSorted()).toEqual(UNCHECKED_ROUTES.toSorted());
 });
 
-it('keeps the public interface of every release', () => {
-  const releases = readdirSync(RECORDS).filter((name) => name.endsWith('.json'));
-  expect(releases).toEqual(Object.keys(RELEASES).map((version) => `${version}.json`));
-  const broken = releases.flatMap((release) => {
-    const recorded = JSON.parse(readFileSync(join(RECORDS, release), 'utf8')) as Partial<PublicInterface>;
-    return Object.entries(DIRECTIONS).flatMap(([name, direction]) => {
-      const list = name as keyof PublicInterface;
-      return breakingChanges(recorded[list] ?? {}, current[list], direction).map(
-        (problem) => `${release}, ${list}: ${problem}`,
-      );
-    });
+it('keeps the public interface of the previous release', () => {
+  const record = `${PREVIOUS_RELEASE.version}.json`;
+  expect(readdirSync(RECORDS).filter((name) => name.endsWith('.json'))).toEqual([record]);
+  const recorded = JSON.parse(readFileSync(join(RECORDS, record), 'utf8')) as Partial<PublicInterface>;
+  const changes = Object.entries(DIRECTIONS).flatMap(([name, direction]) => {
+    const list = name as keyof PublicInterface;
+    return breakingChanges(recorded[list] ?? {}, current[list], direction).map((change) => `${list}: ${change}`);
   });
-  expect(broken.join('\n')).toBe('');
+  expect(changes.toSorted()).toEqual(INTENDED_CHANGES.toSorted());
 });
 
 it('reports changes to the types and parameters that the OpenAPI document defines behind references', () => {

@@ -5,9 +5,15 @@ import { waitFor } from '@flotilla/shared/testing';
 import { Cluster } from '../harness/cluster.ts';
 import { openRequest } from '../harness/open-request.ts';
 import { flotilla, REPOSITORY } from '../harness/process.ts';
-import { CURRENT_FEATURE_LEVEL, hasRelease, releasedCode, RELEASES } from '../harness/released-code.ts';
+import {
+  CURRENT_FEATURE_LEVEL,
+  hasRelease,
+  PREVIOUS_RELEASE,
+  releasedCode,
+  RELEASES,
+} from '../harness/released-code.ts';
 
-const { commit } = RELEASES['0.5.0'];
+const { commit } = PREVIOUS_RELEASE;
 const post = (path: string) => [
   process.execPath,
   '-e',
@@ -38,10 +44,6 @@ it('waits for the requests of an older node, ignores a witness, and trusts no ve
     code: 1,
     stderr: expect.stringContaining('n1: 1 open'),
   });
-  expect(await run('drain api/b1 --wait --server', older.api)).toMatchObject({
-    code: 69,
-    stderr: expect.stringContaining('0.6.0'),
-  });
   expect(await request.finish()).toBe(200);
 
   expect((await run('deploy api --only b1 --timeout 2s --', ...post('/fail'))).stderr).toContain(
@@ -49,7 +51,7 @@ it('waits for the requests of an older node, ignores a witness, and trusts no ve
   );
   expect(await run('deploy api --', ...post('/recover'))).toMatchObject({
     stdout: expect.stringContaining('api/b1 is in service on n1, n2\n'),
-    stderr: expect.stringContaining('unproven: n1 has not reported all its requests'),
+    code: 0,
   });
 });
 

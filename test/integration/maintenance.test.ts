@@ -1,6 +1,6 @@
 /**
- * Upgrades a cluster that 0.3.0 has set up. Then runs the routine procedures in a seeded order under traffic, interrupts
- * them with kills, and restarts every node.
+ * Upgrades a cluster that the previous release has set up. Then runs the routine procedures in a seeded order under
+ * traffic, interrupts them with kills, and restarts every node.
  */
 import { rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -9,7 +9,7 @@ import { rounds, waitFor } from '@flotilla/shared/testing';
 import { Cluster, type ClusterNode } from '../harness/cluster.ts';
 import { FlotillaProcess, REPOSITORY } from '../harness/process.ts';
 import { SeededRandom } from '../harness/random.ts';
-import { hasRelease, releasedCode, RELEASES } from '../harness/released-code.ts';
+import { hasRelease, PREVIOUS_RELEASE, releasedCode } from '../harness/released-code.ts';
 import { SCENARIO_TIMEOUT_MS } from '../harness/scenario-timeout.ts';
 import { SECURE_CLUSTER, SecureSite } from '../harness/secure-site.ts';
 
@@ -85,7 +85,7 @@ const PROCEDURES: readonly Procedure[] = [
 it('keeps one cluster, every key and every request through interrupted maintenance', {
   timeout: SCENARIO_TIMEOUT_MS,
 }, async ({ skip }) => {
-  const { commit } = RELEASES['0.3.0'];
+  const { commit } = PREVIOUS_RELEASE;
   skip(!hasRelease(commit), 'needs the Git history');
   await using cluster = await Cluster.start({ ...SECURE_CLUSTER, code: await releasedCode(commit) });
   await using site = await SecureSite.visit(cluster);
@@ -93,16 +93,10 @@ it('keeps one cluster, every key and every request through interrupted maintenan
   const random = new SeededRandom();
   const revision = await site.write('PUT', '/v1/secrets/early', { value: 'only in the history' });
   await site.write('PUT', '/v1/secrets/early', { value: 'current' });
-  const last = random.pick(nodes);
-  for (const node of nodes.filter((other) => other !== last)) {
+  for (const node of nodes) {
     await restartWithCurrentCode(site, node);
     await site.waitHealthy();
   }
-  expect((await nodes.find((node) => node !== last)!.run('rotate', 'key')).stderr).toContain(
-    'Finish the upgrade first',
-  );
-  await restartWithCurrentCode(site, last);
-  await site.waitHealthy();
   const remaining = Array.from({ length: rounds(1, 4) }, () => PROCEDURES).flat();
   while (remaining.length > 0) {
     const [procedure] = remaining.splice(random.integer(0, remaining.length - 1), 1);

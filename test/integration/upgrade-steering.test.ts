@@ -1,5 +1,5 @@
 /**
- * Upgrades a cluster from the real code of the chosen releases while it holds a virtual address, serves DNS,
+ * Upgrades a cluster from the real code of the previous release while it holds a virtual address, serves DNS,
  * forwards connections in the kernel and holds a lock, with the built-in log and with the log in etcd.
  */
 import { once } from 'node:events';
@@ -8,12 +8,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { CERTIFICATE_ONE, IS_RELEASE_RUN, rounds, waitFor } from '@flotilla/shared/testing';
-import { CHOSEN_RELEASES } from '../harness/chosen-releases.ts';
+import { CERTIFICATE_ONE, rounds, waitFor } from '@flotilla/shared/testing';
 import { Cluster } from '../harness/cluster.ts';
 import { canMakeNetworks, holdStreams, SLOW_POLL, streamAgent } from '../harness/lan.ts';
 import { flotilla, FlotillaProcess, REPOSITORY } from '../harness/process.ts';
-import { SeededRandom } from '../harness/random.ts';
 import { hasRelease, CURRENT_FEATURE_LEVEL, PREVIOUS_RELEASE, releasedCode } from '../harness/released-code.ts';
 import { has } from '../interop/tools.ts';
 import { expectUnbroken } from './expect-unbroken.ts';
@@ -35,11 +33,7 @@ const STEERING = {
   addresses: [{ name: 'web', address: `${ADDRESS}/24`, prefer: ['n1'] }],
   // No node fails in this test. A long lease keeps a busy machine from looking like a failure.
   leaseMs: 5_000,
-  dns: { zones: [{ name: ZONE, records: [{ name: 'www', addresses: ['web'] }] }] },
-};
-/** From 0.5.0 on, the name resolves through sites. The other site never reports, and is drained. */
-const SITE_STEERING = {
-  ...STEERING,
+  // The name resolves through sites. The other site never reports, and is drained.
   site: 'here',
   dns: {
     sites: {
@@ -67,30 +61,18 @@ const LISTENERS = [
   { name: 'db', port: KERNEL_PORT, protocol: 'tcp', engine: 'kernel', routes: [{ pool: 'db' }] },
 ];
 
-/** Steering and external stores exist from the first of these feature levels, and sites from the second. */
-const [STEERING_LEVEL, SITES_LEVEL] = [4, 7];
-const LOGS = ['the built-in log', 'etcd'];
-const RELEASES = CHOSEN_RELEASES.filter(({ level }) => level >= STEERING_LEVEL);
-const ALL_CASES = RELEASES.flatMap((release) => LOGS.map((log) => [release.version, log, release] as const));
-const PREVIOUS_LOG = new SeededRandom().pick(LOGS);
-/** To save time, one release is upgraded with the built-in log and the other with etcd. A release run tries all pairs. */
-const CASES = ALL_CASES.filter(
-  ([, log, release]) =>
-    IS_RELEASE_RUN || RELEASES.length !== 2 || (release === PREVIOUS_RELEASE) === (log === PREVIOUS_LOG),
-);
+const { commit, version } = PREVIOUS_RELEASE;
+const isPossible = canMakeNetworks() && has('etcd') && hasRelease(commit);
 
-const isPossible = canMakeNetworks() && has('etcd') && RELEASES.every(({ commit }) => hasRelease(commit));
-
-describe.skipIf(!isPossible).each(CASES)('an upgrade from %s with %s', (_version, log, from) => {
+describe.skipIf(!isPossible).each(['the built-in log', 'etcd'])(`an upgrade from ${version} with %s`, (log) => {
   const scratch = mkdtempSync(join(tmpdir(), 'flotilla-upgrade-'));
   /** n1 runs from this symbolic link, which is switched for its restart in place. */
   const link = join(scratch, 'flotilla');
-  const hasSites = from.level >= SITES_LEVEL;
   let released: string;
   let cluster: Cluster;
 
   beforeAll(async () => {
-    released = await releasedCode(from.commit);
+    released = await releasedCode(commit);
     cluster = await Cluster.prepare({
       network: 'lan',
       addresses: [ADDRESS],
@@ -109,14 +91,13 @@ describe.skipIf(!isPossible).each(CASES)('an upgrade from %s with %s', (_version
     cluster.node('n1').process.code = link;
     const backends = machines.map(({ name, address }) => ({ id: name, address: `${address}:${KERNEL_PORT}` }));
     await cluster.start({
-      steering: hasSites ? SITE_STEERING : STEERING,
+      steering: STEERING,
       listeners: LISTENERS,
       pools: [{ name: 'db', health: { protocol: 'tcp' }, backends }],
       certificates: [{ name: 'site', ...CERTIFICATE_ONE }],
-      ...(hasSites ? { secrets: [{ name: 'sites', value: 'a secret that all sites share' }] } : {}),
+      secrets: [{ name: 'sites', value: 'a secret that all sites share' }],
     });
     await settled();
-    if (!hasSites) return;
     await waitFor('the drain of a site', () => call('n1', 'PUT', '/v1/sites/there/drain', { reason: 'moving' }), WAIT);
     await waitFor('the name', async () => (await cluster.client.resolve(ADDRESS, `www.${ZONE}`)) === ADDRESS, WAIT);
   });
@@ -158,7 +139,7 @@ describe.skipIf(!isPossible).each(CASES)('an upgrade from %s with %s', (_version
 
   /**
    * Resolves a name at the virtual address until `signal` aborts, and returns the failures. Each lookup is tried three
-   * times with a pause, because 0.2.0 refuses queries for a few milliseconds when it releases an address.
+   * times with a pause, as a resolver does, because a datagram can be lost while the address moves.
    */
   async function lookUpRepeatedly(signal: AbortSignal): Promise<string[]> {
     const failures: string[] = [];
@@ -175,7 +156,7 @@ describe.skipIf(!isPossible).each(CASES)('an upgrade from %s with %s', (_version
   async function storedState(name: string) {
     const { items: leases } = await call(name, 'GET', '/v1/leases');
     const { holder, token, since } = leases.find((lease: { name: string }) => lease.name.endsWith('job'));
-    const { sites } = hasSites ? await call(name, 'GET', '/v1/sites') : { sites: [] };
+    const { sites } = await call(name, 'GET', '/v1/sites');
     return {
       config: await call(name, 'GET', '/v1/config'),
       history: (await call(name, 'GET', '/v1/config/history')).items as unknown[],

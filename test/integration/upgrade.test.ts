@@ -1,18 +1,17 @@
 /**
- * Upgrades a cluster from each of the chosen releases, node by node, under traffic and writes. All stored state must
+ * Upgrades a cluster from the previous release, node by node, under traffic and writes. All stored state must
  * survive on every node.
  */
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { VERSION } from '@flotilla/node';
-import { FatalError, freePorts, rounds, waitFor } from '@flotilla/shared/testing';
+import { FatalError, freePorts, waitFor } from '@flotilla/shared/testing';
 import type { ApiCall } from '../harness/api.ts';
-import { CHOSEN_RELEASES } from '../harness/chosen-releases.ts';
-import { type Cluster, type ClusterNode, targetsOf, TEST_SETTINGS } from '../harness/cluster.ts';
+import { type Cluster, type ClusterNode, TEST_SETTINGS } from '../harness/cluster.ts';
 import { secureTargetsOf } from '../harness/level-5-state.ts';
 import { flotilla, REPOSITORY } from '../harness/process.ts';
 import { ReleaseCluster } from '../harness/release-cluster.ts';
-import { CURRENT_FEATURE_LEVEL, hasRelease, installCode } from '../harness/released-code.ts';
+import { CURRENT_FEATURE_LEVEL, hasRelease, installCode, PREVIOUS_RELEASE } from '../harness/released-code.ts';
 import { balance, PROPAGATION_MS, stopDrained, returnToService } from '../harness/rolling.ts';
 import type { SessionClients } from '../harness/sessions.ts';
 import { readStoredState, populateState, storedDocument } from '../harness/stored-state.ts';
@@ -24,123 +23,112 @@ const TIMEOUT_MS = 300_000;
 /** The history and the audit log keep 1,000 rows. At this rate, rows of the release remain until the test times out. */
 const WRITER_PAUSE_MS = 400;
 const CURRENT_VERSION = withoutCommit(VERSION);
-const LOG = { writesCount: Number(TEST_SETTINGS.FLOTILLA_SNAPSHOT_EVERY), ballastBytes: 0 };
-/** The first release saves a snapshot only after 20,000 entries or 64 MiB. The bytes take much less CPU time. */
-const FIRST_RELEASE_LOG = { writesCount: rounds(1_100, 20_500), ballastBytes: rounds(65 * 2 ** 20, 0) };
+const LOG = { writesCount: Number(TEST_SETTINGS.FLOTILLA_SNAPSHOT_EVERY) };
 
-describe.skipIf(!CHOSEN_RELEASES.every(({ commit }) => hasRelease(commit))).each(CHOSEN_RELEASES)(
-  'upgrade from $version',
-  (from) => {
-    const isFirstRelease = from.version === '0.1.0';
-    /** The checkout that n1 runs from. Its code is replaced while the node is running. */
-    let clone: string;
-    let released: ReleaseCluster;
-    let cluster: Cluster;
-    let users: SessionClients;
-    let stored: StoredState;
+describe.skipIf(!hasRelease(PREVIOUS_RELEASE.commit))(`upgrade from ${PREVIOUS_RELEASE.version}`, () => {
+  /** The checkout that n1 runs from. Its code is replaced while the node is running. */
+  let clone: string;
+  let released: ReleaseCluster;
+  let cluster: Cluster;
+  let users: SessionClients;
+  let stored: StoredState;
 
-    beforeAll(async () => {
-      const [deadPort = 0] = await freePorts(1);
-      released = await ReleaseCluster.prepare(from, { document: (backends) => storedDocument(backends, deadPort) });
-      cluster = released.cluster;
-      const { process, call } = cluster.node('n1');
-      clone = join(cluster.directory, 'clone');
-      await installCode(process.code, clone);
-      process.code = clone;
-      await released.start();
-      await released.populate();
-      users = await populateState(cluster, isFirstRelease ? FIRST_RELEASE_LOG : LOG);
-      stored = await readStoredState(call);
-    }, TIMEOUT_MS);
-
-    afterAll(async () => {
-      users?.close();
-      await released?.[Symbol.asyncDispose]();
+  beforeAll(async () => {
+    const [deadPort = 0] = await freePorts(1);
+    released = await ReleaseCluster.prepare(PREVIOUS_RELEASE, {
+      document: (backends) => storedDocument(backends, deadPort),
     });
+    cluster = released.cluster;
+    const { process, call } = cluster.node('n1');
+    clone = join(cluster.directory, 'clone');
+    await installCode(process.code, clone);
+    process.code = clone;
+    await released.start();
+    await released.populate();
+    users = await populateState(cluster, LOG);
+    stored = await readStoredState(call);
+  }, TIMEOUT_MS);
 
-    it(
-      'upgrades node by node without failed requests, divergence or lost state',
-      async () => {
-        const [n1, n2, n3] = ['n1', 'n2', 'n3'].map((id) => cluster.node(id)) as [
-          ClusterNode,
-          ClusterNode,
-          ClusterNode,
-        ];
-        const stop = new AbortController();
-        const targets = (from.level >= 5 ? secureTargetsOf : targetsOf)(cluster.nodes);
-        const traffic = new Traffic({ targets, pauseMs: SPARSE_PAUSE_MS });
-        const expectServed = async (round: number): Promise<void> => {
-          await users.round(round);
-          await released.expectServed();
-        };
-        traffic.withdraw(n3.id);
-        traffic.start();
-        const writer = new Writer(cluster.nodes, 'b1', WRITER_PAUSE_MS).start();
+  afterAll(async () => {
+    users?.close();
+    await released?.[Symbol.asyncDispose]();
+  });
 
-        // The old version decides whether a node may stop, and the check must not start a drain.
-        const mayStop = (timeout: string) => flotilla(['may-stop', 'n2', '--timeout', timeout, '--server', n1.api]);
-        expect(await mayStop('0s')).toMatchObject({ code: 1, stdout: expect.stringContaining('not in service: n3') });
+  it(
+    'upgrades node by node without failed requests, divergence or lost state',
+    async () => {
+      const [n1, n2, n3] = ['n1', 'n2', 'n3'].map((id) => cluster.node(id)) as [ClusterNode, ClusterNode, ClusterNode];
+      const stop = new AbortController();
+      const traffic = new Traffic({ targets: secureTargetsOf(cluster.nodes), pauseMs: SPARSE_PAUSE_MS });
+      const expectServed = async (round: number): Promise<void> => {
+        await users.round(round);
+        await released.expectServed();
+      };
+      traffic.withdraw(n3.id);
+      traffic.start();
+      const writer = new Writer(cluster.nodes, 'b1', WRITER_PAUSE_MS).start();
 
-        // n3 was drained under the old version and must still be drained after its upgrade.
-        await n3.process.end();
-        n3.process.code = REPOSITORY;
-        n3.process.start();
-        await waitFor('n3 to follow', async () => (await n3.call('GET', '/v1/config')).status === 200, {
-          timeoutMs: TIMEOUT_MS,
-        });
-        await Promise.all(cluster.nodes.map(({ call }) => expectStored(call, stored)));
-        await returnToService(cluster, n3, traffic);
-        // A node that does not respond within a second or two is reported with another error.
-        const chartErrors = async (): Promise<unknown[]> =>
-          (await n3.call('GET', '/v1/series')).body.nodes.map(({ error }: { error: string | null }) => error);
-        const chartsError = isFirstRelease ? 'its version has no charts' : null;
-        await expect.poll(chartErrors, { timeout: 30_000, interval: 250 }).toEqual([chartsError, chartsError, null]);
-        await expectAgreement(cluster, [n3, n1]);
-        await expectServed(1);
+      // The old version decides whether a node may stop, and the check must not start a drain.
+      const mayStop = (timeout: string) => flotilla(['may-stop', 'n2', '--timeout', timeout, '--server', n1.api]);
+      expect(await mayStop('0s')).toMatchObject({ code: 1, stdout: expect.stringContaining('not in service: n3') });
 
-        expect(await mayStop('30s')).toMatchObject({ code: 0, stdout: expect.stringContaining('service continues') });
-        expect((await n1.call('GET', '/v1/members/n2/drain')).status).toBe(404);
-        await stopDrained(n2, traffic);
-        n2.process.code = REPOSITORY;
-        n2.process.start();
-        await returnToService(cluster, n2, traffic);
-        await expectAgreement(cluster, [n1, n2]);
-        await expectServed(2);
-        expect(await versions(n1)).toEqual([from.version, CURRENT_VERSION, CURRENT_VERSION]);
+      // n3 was drained under the old version and must still be drained after its upgrade.
+      await n3.process.end();
+      n3.process.code = REPOSITORY;
+      n3.process.start();
+      await waitFor('n3 to follow', async () => (await n3.call('GET', '/v1/config')).status === 200, {
+        timeoutMs: TIMEOUT_MS,
+      });
+      await Promise.all(cluster.nodes.map(({ call }) => expectStored(call, stored)));
+      await returnToService(cluster, n3, traffic);
+      // A node that does not respond within a second or two is reported with another error.
+      const chartErrors = async (): Promise<unknown[]> =>
+        (await n3.call('GET', '/v1/series')).body.nodes.map(({ error }: { error: string | null }) => error);
+      await expect.poll(chartErrors, { timeout: 30_000, interval: 250 }).toEqual([null, null, null]);
+      await expectAgreement(cluster, [n3, n1]);
+      await expectServed(1);
 
-        // Upgrade n1 in place as documented: install the new code, then run rolling-restart. The PID does not change.
-        const { pid } = n1.process;
-        const balancer = balance(cluster.nodes, traffic, stop.signal);
-        await installCode(REPOSITORY, clone);
-        const command = ['rolling-restart', '--nodes', 'n1', '--propagation', `${PROPAGATION_MS}`, '--server', n2.api];
-        const result = await flotilla(command);
-        expect(result.code, result.stderr + result.stdout).toBe(0);
-        expect(n1.process.pid).toBe(pid);
-        await cluster.waitAllListedReady();
-        // Before 0.3.0, the main thread cannot close the descriptors of a crashed proxy thread, so native I/O would leak them.
-        const io = async ({ call }: ClusterNode) => (await call('GET', '/v1/status')).body.proxyThreads[0].io;
-        expect(await io(n1)).toBe(from.level >= 5 ? await io(n2) : 'node');
-        const raised = `feature level ${CURRENT_FEATURE_LEVEL}`;
-        await waitFor(raised, async () => (await summaries(n1)).includes(raised), { everyMs: 400 });
-        await expectAgreement(cluster, [n1]);
-        await expectServed(3);
+      expect(await mayStop('30s')).toMatchObject({ code: 0, stdout: expect.stringContaining('service continues') });
+      expect((await n1.call('GET', '/v1/members/n2/drain')).status).toBe(404);
+      await stopDrained(n2, traffic);
+      n2.process.code = REPOSITORY;
+      n2.process.start();
+      await returnToService(cluster, n2, traffic);
+      await expectAgreement(cluster, [n1, n2]);
+      await expectServed(2);
+      expect(await versions(n1)).toEqual([PREVIOUS_RELEASE.version, CURRENT_VERSION, CURRENT_VERSION]);
 
-        const { acknowledged, possible } = await writer.stop();
-        stop.abort();
-        await balancer;
-        expect(await traffic.stop()).toMatchObject({ failed: 0, wrong: 0, excused: 0, errors: [] });
-        expect([users.violations, users.failedCount]).toEqual([[], 0]);
-        expect(acknowledged.length).toBeGreaterThan(0);
-        expect([...possible]).toContain((await n1.call('GET', '/v1/pools/api/backends/b1')).body.weight);
-        await Promise.all(cluster.nodes.map(({ call }) => expectStored(call, { ...stored, drains: [] })));
-        for (const { id, call } of cluster.nodes)
-          expect((await call('GET', '/metrics')).body, id).toContain('flotilla_members_fenced 0\n');
-        await released.expectFinishable();
-      },
-      TIMEOUT_MS,
-    );
-  },
-);
+      // Upgrade n1 in place as documented: install the new code, then run rolling-restart. The PID does not change.
+      const { pid } = n1.process;
+      const balancer = balance(cluster.nodes, traffic, stop.signal);
+      await installCode(REPOSITORY, clone);
+      const command = ['rolling-restart', '--nodes', 'n1', '--propagation', `${PROPAGATION_MS}`, '--server', n2.api];
+      const result = await flotilla(command);
+      expect(result.code, result.stderr + result.stdout).toBe(0);
+      expect(n1.process.pid).toBe(pid);
+      await cluster.waitAllListedReady();
+      const io = async ({ call }: ClusterNode) => (await call('GET', '/v1/status')).body.proxyThreads[0].io;
+      expect(await io(n1)).toBe(await io(n2));
+      const raised = `feature level ${CURRENT_FEATURE_LEVEL}`;
+      await waitFor(raised, async () => (await summaries(n1)).includes(raised), { everyMs: 400 });
+      await expectAgreement(cluster, [n1]);
+      await expectServed(3);
+
+      const { acknowledged, possible } = await writer.stop();
+      stop.abort();
+      await balancer;
+      expect(await traffic.stop()).toMatchObject({ failed: 0, wrong: 0, excused: 0, errors: [] });
+      expect([users.violations, users.failedCount]).toEqual([[], 0]);
+      expect(acknowledged.length).toBeGreaterThan(0);
+      expect([...possible]).toContain((await n1.call('GET', '/v1/pools/api/backends/b1')).body.weight);
+      await Promise.all(cluster.nodes.map(({ call }) => expectStored(call, { ...stored, drains: [] })));
+      for (const { id, call } of cluster.nodes)
+        expect((await call('GET', '/metrics')).body, id).toContain('flotilla_members_fenced 0\n');
+      await released.expectFinishable();
+    },
+    TIMEOUT_MS,
+  );
+});
 
 const versions = async ({ call }: ClusterNode): Promise<string[]> =>
   (await call('GET', '/v1/members')).body.items.map(({ version }: { version: string }) => withoutCommit(version));

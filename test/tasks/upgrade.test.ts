@@ -1,20 +1,13 @@
-/** Upgrades a cluster from a release with a hold, and takes it back. No client may notice it. */
+/** Upgrades a cluster from the previous release with a hold, and takes it back. No client may notice it. */
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { FEATURE_LEVELS, HOLDABLE_VERSIONS } from '@flotilla/shared';
+import { FEATURE_LEVELS } from '@flotilla/shared';
 import { waitFor } from '@flotilla/shared/testing';
 import { EtcdCluster } from '@flotilla/store/testing';
-import { CHOSEN_RELEASES } from '../harness/chosen-releases.ts';
 import { Cluster, type ClusterNode } from '../harness/cluster.ts';
 import { flotilla, REPOSITORY } from '../harness/process.ts';
-import {
-  CURRENT_FEATURE_LEVEL,
-  hasRelease,
-  PREVIOUS_RELEASE,
-  type Release,
-  releasedCode,
-} from '../harness/released-code.ts';
+import { CURRENT_FEATURE_LEVEL, hasRelease, PREVIOUS_RELEASE, releasedCode } from '../harness/released-code.ts';
 import { SPARSE_PAUSE_MS } from '../harness/traffic.ts';
 import { runTask, site, type Task, TASK_CLUSTER } from './task.ts';
 
@@ -23,59 +16,49 @@ const CURRENT = FEATURE_LEVELS.at(-1)!.version;
 const TIMEOUT_MS = 300_000;
 const SNAPSHOT_EVERY_COUNT = 100;
 const POLL = { timeoutMs: 60_000, everyMs: 250 };
-const HOLDABLE_RELEASES = CHOSEN_RELEASES.filter(({ version }) => HOLDABLE_VERSIONS.has(version));
-
-const held = ({ level, version }: Release): string =>
-  `upgrade is held at feature level ${level}, so nodes can return to ${version}`;
+const HELD = `upgrade is held at feature level ${PREVIOUS_RELEASE.level}, so nodes can return to ${PREVIOUS}`;
 
 const runUpgrade: typeof runTask = (cluster, steps) => runTask(cluster, steps, SPARSE_PAUSE_MS);
 
-const hasHistory = HOLDABLE_RELEASES.every(({ commit }) => hasRelease(commit));
+describe.skipIf(!hasRelease(PREVIOUS_RELEASE.commit))('a held upgrade', { timeout: TIMEOUT_MS }, () => {
+  it(`goes back to ${PREVIOUS} after writes and snapshots, and is finished at the second attempt`, async () => {
+    const previous = await releasedCode(PREVIOUS_RELEASE.commit);
+    await using cluster = await prepare(previous, {});
+    const n1 = cluster.node('n1');
+    await runUpgrade(cluster, async (task, b1, b2) => {
+      expect(await refusal(n1, 'upgrade', 'hold', CURRENT)).toContain('must be equal to one of the allowed values');
+      await task.cli('upgrade', 'hold', PREVIOUS);
+      await task.cli('upgrade', 'hold', PREVIOUS);
+      for (const node of cluster.nodes) await task.replaceProcess(node, REPOSITORY);
+      expect(await task.cli('status')).toContain(HELD);
 
-describe.skipIf(!hasHistory)('a held upgrade', { timeout: TIMEOUT_MS }, () => {
-  it.each(HOLDABLE_RELEASES)(
-    'goes back to $version after writes and snapshots, and is finished at the second attempt',
-    async (from) => {
-      const previous = await releasedCode(from.commit);
-      await using cluster = await prepare(previous, {});
-      const n1 = cluster.node('n1');
-      await runUpgrade(cluster, async (task, b1, b2) => {
-        // Version 0.5.0 knows no holds, so the command line checks the version itself.
-        const reason = from.version === '0.5.0' ? 'n1 runs 0.5.0' : 'must be equal to one of the allowed values';
-        expect(await refusal(n1, 'upgrade', 'hold', CURRENT)).toContain(reason);
-        await task.cli('upgrade', 'hold', from.version);
-        await task.cli('upgrade', 'hold', from.version);
-        for (const node of cluster.nodes) await task.replaceProcess(node, REPOSITORY);
-        expect(await task.cli('status')).toContain(held(from));
+      // At the next feature level, these changes would store fields that the previous version lacks.
+      const b3 = await task.application('b3');
+      await task.apply(site({ shop: [b1, b2, b3] }));
+      await task.cli('drain', 'shop/b3');
+      await task.cli('undrain', 'shop/b3');
+      await task.waitServedBy(b1, b2, b3);
+      const written = await writeUntilSnapshots(task, cluster.nodes);
+      const backup = join(cluster.directory, 'backup.json');
+      await task.cli('backup', backup, '--secrets');
+      const restore = ['restore', backup, '--data', join(cluster.directory, 'restored')];
+      expect(await flotilla(restore, { code: previous })).toMatchObject({ code: 0 });
 
-        // At the next feature level, these changes would store fields that the previous version lacks.
-        const b3 = await task.application('b3');
-        await task.apply(site({ shop: [b1, b2, b3] }));
-        await task.cli('drain', 'shop/b3');
-        await task.cli('undrain', 'shop/b3');
-        await task.waitServedBy(b1, b2, b3);
-        const written = await writeUntilSnapshots(task, cluster.nodes);
-        const backup = join(cluster.directory, 'backup.json');
-        await task.cli('backup', backup, '--secrets');
-        const restore = ['restore', backup, '--data', join(cluster.directory, 'restored')];
-        expect(await flotilla(restore, { code: previous })).toMatchObject({ code: 0 });
+      for (const node of cluster.nodes) {
+        await task.replaceProcess(node, previous);
+        if (node === n1) await makeLeader(n1);
+        await cluster.converge();
+      }
+      for (const node of cluster.nodes) expect(await stored(node)).toEqual(written);
+      await task.waitServedBy(b1, b2, b3);
 
-        for (const node of cluster.nodes) {
-          await task.replaceProcess(node, previous);
-          if (node === n1) await makeLeader(n1);
-          await cluster.converge();
-        }
-        for (const node of cluster.nodes) expect(await stored(node)).toEqual(written);
-        await task.waitServedBy(b1, b2, b3);
-
-        for (const node of cluster.nodes) await task.replaceProcess(node, REPOSITORY);
-        expect(await task.cli('status')).toContain(held(from));
-        expect(await task.cli('upgrade', 'finish')).toContain(`feature level ${CURRENT_FEATURE_LEVEL}`);
-        expect(await task.api('POST', '/v1/upgrade/finish')).toMatchObject({ heldFor: null });
-        expect(await refusal(n1, 'upgrade', 'hold', from.version)).toContain('too late');
-      });
-    },
-  );
+      for (const node of cluster.nodes) await task.replaceProcess(node, REPOSITORY);
+      expect(await task.cli('status')).toContain(HELD);
+      expect(await task.cli('upgrade', 'finish')).toContain(`feature level ${CURRENT_FEATURE_LEVEL}`);
+      expect(await task.api('POST', '/v1/upgrade/finish')).toMatchObject({ heldFor: null });
+      expect(await refusal(n1, 'upgrade', 'hold', PREVIOUS)).toContain('too late');
+    });
+  });
 
   it(`is held after the first node and goes back to ${PREVIOUS} with the log in etcd`, async ({ skip }) => {
     skip(spawnSync('etcd', ['--version']).status !== 0, 'etcd is not installed');
@@ -89,7 +72,7 @@ describe.skipIf(!hasHistory)('a held upgrade', { timeout: TIMEOUT_MS }, () => {
       await task.replaceProcess(cluster.node('n2'), REPOSITORY);
       await task.cli('upgrade', 'hold', PREVIOUS);
       await task.replaceProcess(cluster.node('n1'), REPOSITORY);
-      expect(await task.cli('status')).toContain(held(PREVIOUS_RELEASE));
+      expect(await task.cli('status')).toContain(HELD);
       await task.api('PATCH', '/v1/pools/shop/backends/b1', { weight: 7 });
       const written = await stored(cluster.node('n1'));
       for (const node of cluster.nodes) await task.replaceProcess(node, previous);
@@ -106,7 +89,7 @@ describe.skipIf(!hasHistory)('a held upgrade', { timeout: TIMEOUT_MS }, () => {
       await task.killNode(n3);
       // Each restart interrupts the quorum, which the traffic of the remaining node must survive.
       for (const node of [n1, n2]) await task.replaceProcess(node, REPOSITORY);
-      expect(await task.cli('status')).toContain(held(PREVIOUS_RELEASE));
+      expect(await task.cli('status')).toContain(HELD);
       expect(await refusal(n1, 'upgrade', 'finish')).toContain('cannot be finished: n3');
       const written = await writeUntilSnapshots(task, [n1, n2]);
       for (const node of [n1, n2]) await task.replaceProcess(node, previous);

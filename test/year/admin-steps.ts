@@ -218,7 +218,7 @@ async function upgrade(scene: AdminScene): Promise<void> {
       node.process.code = newCode;
       await restart(company, node);
     }
-    await company.useCommandOf(newCode);
+    company.code = newCode;
   });
 }
 

@@ -19,8 +19,6 @@ export interface Surroundings {
   readonly stagingDirectory: string;
   /** Whether the pool is not adaptive. */
   readonly isPlain: boolean;
-  /** Whether the cluster is of release 0.8.0, which lacks some fields. */
-  readonly isOld: boolean;
 }
 
 export const hostOf = (name: string): string => `${name}.${ZONE}`;
@@ -46,12 +44,12 @@ const FILTERS: Readonly<Record<Features['filter'], object | null>> = {
   'rewrite-response': { type: 'rewrite-response', cookieFlags: [{ httpOnly: true }] },
 };
 
-function cacheOf({ cache, framework }: Spec, { isOld }: Surroundings): object | null {
+function cacheOf({ cache, framework }: Spec): object | null {
   if (cache === 'none') return null;
   if (cache === 'lifetime') return { type: 'cache', lifetimeMs: '1m' };
-  if (cache === 'ignoring' && !isOld) return { type: 'cache', lifetimeMs: '1m', ignoreCookies: ['_ga'] };
+  if (cache === 'ignoring') return { type: 'cache', lifetimeMs: '1m', ignoreCookies: ['_ga'] };
   // The manual says that Next.js must not be trusted.
-  return { type: 'cache', ...(cache === 'trusting' && framework !== 'next' && !isOld && { trustBackend: true }) };
+  return { type: 'cache', ...(cache === 'trusting' && framework !== 'next' && { trustBackend: true }) };
 }
 
 function filtersOf(spec: Spec, around: Surroundings): object[] {
@@ -69,7 +67,7 @@ function filtersOf(spec: Spec, around: Surroundings): object[] {
   const drawn = FILTERS[spec.filter];
   const other = spec.filter.endsWith('-limit') ? { ...drawn, name: `${name}-all` } : drawn;
   const label = { type: 'headers', response: { set: { 'X-Label': spec.label } } };
-  return [cacheOf(spec, around), login, other, spec.framework === 'careless' ? privacy : null, label].filter(
+  return [cacheOf(spec), login, other, spec.framework === 'careless' ? privacy : null, label].filter(
     (filter) => filter !== null,
   );
 }

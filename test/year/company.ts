@@ -40,8 +40,6 @@ export class Company {
   readonly admin: Person = { token: null, log: [] };
   /** The checkout whose command people use. */
   code: string;
-  /** Whether that is release 0.8.0. */
-  isOld = false;
   /** The nodes to which visitors go, each with the time at which it began to serve. */
   readonly serving = new Map<string, number>();
   /** Teams confirm that their apps may take hosts from it. */
@@ -77,13 +75,7 @@ export class Company {
       },
     });
     for (const node of cluster.nodes) await company.admit(node);
-    await company.useCommandOf(code);
     return company;
-  }
-
-  async useCommandOf(code: string): Promise<void> {
-    this.code = code;
-    this.isOld = (await flotillaProcess(['--version'], { code })).stdout.startsWith('0.8.');
   }
 
   get isDisturbed(): boolean {

@@ -49,7 +49,7 @@ async function runDeploy(site: Site, release: string, flaw: string): Promise<Res
   }
   // A team cannot drain its servers for another team's app, so the admin has to deploy for it.
   const needsAdmin = site.token !== null && site.guest?.intent.isDeleted === false;
-  if (needsAdmin && !company.isOld) await expectRefusal(site);
+  if (needsAdmin) await expectRefusal(site);
   const run = (...options: string[]) =>
     needsAdmin
       ? company.run({ token: null, log: site.log }, 'deploy', ...deployArguments(site, options))

@@ -254,7 +254,6 @@ export class Site implements Person {
       nextServers: this.nextServers.map(({ address }) => address),
       stagingDirectory: this.company.services.acme.staging.directory,
       isPlain: this.#options.isPlain === true,
-      isOld: this.company.isOld,
     });
   }
 
