@@ -18,6 +18,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { EXIT, nodejsFlaw } from '@flotilla/shared';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { NODE_VERSION } from '../../scripts/versions.ts';
 import { read, root } from './workspace.ts';
@@ -147,6 +148,19 @@ test('pins a hash for pnpm and for the Node.js of each platform, and packs the h
   const entries = [...NODE_PACKAGES, 'pnpm'].map((name) => [`${name}@${versionOf(name)}`, hash]);
   expect(JSON.parse(read('scripts/hashes.json')), 'see docs/releases.md').toEqual(Object.fromEntries(entries));
   expect(manifest.files).toContain('scripts/hashes.json');
+});
+
+test('pins no Node.js that Flotilla refuses to run on', () => {
+  expect(NODE_PACKAGES.map(versionOf).map(nodejsFlaw)).toEqual(NODE_PACKAGES.map(() => null));
+});
+
+test('refuses to start a node on a Node.js with a known flaw, before it creates any data', async () => {
+  const data = join(directory, 'data');
+  const pretend = `data:text/javascript,Object.defineProperty(process.versions, 'node', { value: '26.15.0' })`;
+  const command = [join(root, 'packages/cli/src/main.ts'), 'node', '--data-dir', data];
+  const result = await run(process.execPath, ['--import', pretend, ...command]);
+  expect(result).toEqual({ code: EXIT.configuration, output: expect.stringContaining('CVE-2026-143945') });
+  expect(existsSync(data)).toBe(false);
 });
 
 test('refuses a Node.js with another hash without running it, and accepts the pinned one afterwards', async () => {

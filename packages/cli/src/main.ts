@@ -18,6 +18,13 @@ if (process.pid === 1) {
   }
 }
 
+const { EXIT, nodejsFlaw } = await import('@flotilla/shared');
+const flaw = nodejsFlaw(process.versions.node);
+if (flaw !== null) {
+  process.stderr.write(`flotilla: ${flaw}\n`);
+  process.exit(EXIT.configuration);
+}
+
 try {
   const { backendCommand, nodeCommand } = await import('./commands/operations/node.ts');
   const { rootCommand } = await import('./root-command.ts');

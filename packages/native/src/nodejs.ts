@@ -1,10 +1,9 @@
 /** Detects whether this version and build of Node.js have the internals that this package relies on. */
 import { hasFfi } from './libc.ts';
 
-/** From 26.10 on, a write to a socket handle needs no request object. Other major versions may change the internals. */
+/** In Node.js 26, a write to a socket handle needs no request object. Other major versions have other internals. */
 export function hasKnownSocketHandles(): boolean {
-  const [major = 0, minor = 0] = process.versions.node.split('.').map(Number);
-  return major === 26 && minor >= 10;
+  return process.versions.node.startsWith('26.');
 }
 
 /** Whether the proxy can call the kernel itself. The structures that it passes are those of these two architectures. */

@@ -18,6 +18,7 @@ export * from './shared-server.ts';
 export * from './dns/index.ts';
 export * from './durations.ts';
 export * from './errors.ts';
+export * from './nodejs-flaws.ts';
 export * from './failure-kinds.ts';
 export * from './feature-levels.ts';
 export * from './http/index.ts';

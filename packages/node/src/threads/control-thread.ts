@@ -10,7 +10,7 @@ import { dashboardFiles } from '@flotilla/dashboard';
 import { explain, hostRoutes } from '@flotilla/dataplane/table';
 import { kubernetesProvider } from '@flotilla/kubernetes';
 import { threadResources } from '@flotilla/native';
-import { allocateClientCounts, errorText, FlotillaError } from '@flotilla/shared';
+import { allocateClientCounts, errorText, FlotillaError, nodejsFlaw } from '@flotilla/shared';
 import type { ControlToProxy, ControlToSupervisor } from '@flotilla/shared';
 import { createLogger } from '@flotilla/shared/runtime';
 import { NICENESS, setThreadNiceness } from '@flotilla/shared/thread-priority';
@@ -68,6 +68,9 @@ function provideClientCounts(port: MessagePort): void {
 for (const { port } of proxyPorts) provideClientCounts(port);
 
 try {
+  // An upgrade in place loads this code into a running process, which has not passed the same check of the command.
+  const flaw = nodejsFlaw(process.versions.node);
+  if (flaw !== null) throw new FlotillaError('INVALID_CONFIG', flaw);
   const control = await startControl(
     toControlSettings(settings),
     {
