@@ -3,7 +3,7 @@ import { hasFfi, hasKnownSocketHandles } from '@flotilla/native';
 
 export function disabledFeatures(): { feature: string; reason: string }[] {
   const isLinux = process.platform === 'linux';
-  const handles = hasKnownSocketHandles() ? null : 'it needs Node.js 26.10 or a later 26.x';
+  const handles = hasKnownSocketHandles() ? null : 'it needs Node.js 26';
   const ffi = hasFfi() ? null : `it needs ${isLinux ? 'a Node.js with node:ffi' : 'Linux'}`;
   const features = [
     { feature: 'the fast socket path', reason: handles ?? ffi },
