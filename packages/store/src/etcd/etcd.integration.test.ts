@@ -199,11 +199,11 @@ describe.skipIf(!hasEtcd)('etcd', () => {
   ])('compacts the history or warns that it grows: %o', async ({ keepsHistory, compactsByDefault, compacts }) => {
     const store = await open(keepsHistory === undefined ? {} : { keepsHistory });
     const warnings = [];
-    for (const hours of [0, 24, 24.5]) {
+    for (const hours of [0, 0.5, 23, 24, 24.5]) {
       await store.put({ key: 'history', value: bytes(`${hours}`) });
       warnings.push(await store.tidy?.({ isLeader: true, compactsByDefault, nowMs: hours * 3_600_000 }));
     }
-    expect(warnings[0]).toBeNull();
+    expect(warnings.slice(0, 3), 'before a periodic compaction is due').toEqual([null, null, null]);
     expect(warnings.at(-1) ?? 'none').toContain(compacts ? 'none' : '--auto-compaction-retention');
   });
 

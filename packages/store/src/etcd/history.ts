@@ -11,7 +11,7 @@ import { HISTORY_MS, HISTORY_WARN_MS } from './limits.ts';
 import type { EtcdOptions } from './options.ts';
 
 const ADVICE =
-  'so it will fill its quota and refuse writes. Start etcd with --auto-compaction-retention=1h, or add ?compact=on to the store address if its user may compact';
+  'so it can fill its quota and refuse writes. Start etcd with --auto-compaction-retention=1h, or add ?compact=on to the store address if its user may compact';
 
 export class History {
   readonly #calls: Calls;
@@ -34,9 +34,9 @@ export class History {
     if (old === undefined) return null;
     const { keepsHistory = !compactsByDefault } = this.#options;
     if (isLeader && !keepsHistory) await this.#compact(old.revision);
-    if (await this.#has(1)) return `the history of etcd has never been compacted, ${ADVICE}`;
+    // A history that has never been compacted proves nothing: etcd first compacts after a whole retention period.
     if (veryOld !== undefined && (await this.#has(veryOld.revision)))
-      return `the history of etcd has not been compacted for a day, ${ADVICE}`;
+      return `etcd keeps more than a day of history, ${ADVICE}`;
     return null;
   }
 
