@@ -23,7 +23,7 @@ const SEE_ALSO = `## See also
 | \`zone\` | [load balancing](../load-balancing.md#zones) |
 | \`witness\` | [two balancers and a witness](../steering.md#two-balancers-and-a-witness) |
 | tokens, certificates, keys and secrets | [secure a cluster](../threat-model.md#secure-a-cluster) |
-| \`otlpEndpoint\` | [traces](../monitoring.md#traces) |`;
+| \`otlpEndpoint\`, \`otlpHeaders\` | [traces](../monitoring.md#traces) |`;
 
 export function settingsPage(): string {
   const rows = SETTING_KEYS.map((key) => {

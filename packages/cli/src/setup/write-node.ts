@@ -36,7 +36,14 @@ const DIRECTORY_MODE = 0o755;
 const SERVICE_DIRECTORY_MODE = 0o775;
 const GROUP_READABLE_MODE = 0o640;
 
-const SECRET_SETTINGS: readonly SettingKey[] = ['apiTokens', 'joinToken', 'key', 'clusterSecret', 'storePassword'];
+const SECRET_SETTINGS: readonly SettingKey[] = [
+  'apiTokens',
+  'joinToken',
+  'key',
+  'clusterSecret',
+  'storePassword',
+  'otlpHeaders',
+];
 
 export const CREDENTIAL_FILES = {
   tlsCa: 'ca.pem',

@@ -224,6 +224,11 @@ export const SETTINGS = {
     value: 'URL',
     help: 'The OTLP/HTTP endpoint that receives the spans of sampled requests, such as http://127.0.0.1:4318. By default, no spans are sent.',
   },
+  otlpHeaders: {
+    value: 'NAME=VALUE,…',
+    help: 'Headers for the OTLP endpoint, such as an API key, in the format of OTEL_EXPORTER_OTLP_HEADERS. Every local user can read them if they are passed as a flag.',
+  },
+  otlpHeadersFile: { value: 'FILE', help: 'A file that contains the headers for the OTLP endpoint.' },
   initialConfig: {
     value: 'FILE',
     help: 'A YAML or JSON file with the first configuration of a new cluster. It is ignored once the cluster has a configuration.',

@@ -9,7 +9,14 @@ import type { GivenSettings } from './sources.ts';
 
 const OTHERS_READ = 0o004;
 const OTHERS_ENTER = 0o001;
-const SECRETS: readonly SettingKey[] = ['apiTokens', 'joinToken', 'key', 'clusterSecret', 'storePassword'];
+const SECRETS: readonly SettingKey[] = [
+  'apiTokens',
+  'joinToken',
+  'key',
+  'clusterSecret',
+  'storePassword',
+  'otlpHeaders',
+];
 const SECRET_FILES: readonly SettingKey[] = [
   'apiTokensFile',
   'tlsCaKey',
@@ -19,6 +26,7 @@ const SECRET_FILES: readonly SettingKey[] = [
   'clusterSecretFile',
   'storePasswordFile',
   'storeTlsKey',
+  'otlpHeadersFile',
 ];
 
 export function exposedFiles(given: GivenSettings): string[] {

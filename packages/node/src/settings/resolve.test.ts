@@ -204,6 +204,19 @@ describe('sources', () => {
       );
   });
 
+  it('reads OTLP headers as hosted collectors show them, and never quotes an invalid one', () => {
+    const text = 'Authorization=Basic%20YTpi==, x-team = shop\r\nx-key=a b';
+    expect(resolveValid({ FLOTILLA_NODE_ID: 'n1', FLOTILLA_OTLP_HEADERS: text }).otlpHeaders).toEqual({
+      authorization: 'Basic YTpi==',
+      'x-team': 'shop',
+      'x-key': 'a b',
+    });
+    for (const wrong of ['hunter2', 'Authorization: Basic hunter2==', 'key=hunter2%', 'key=hunter2%0A'])
+      expect(errorsOf({ FLOTILLA_NODE_ID: 'n1', FLOTILLA_OTLP_HEADERS: wrong })).toEqual([
+        'FLOTILLA_OTLP_HEADERS: entry 1 is not NAME=VALUE with a percent-encoded value',
+      ]);
+  });
+
   it('defaults to a single-node cluster on loopback', () => {
     const settings = resolveValid({ FLOTILLA_NODE_ID: 'solo' });
     expect(settings.apiListen).toEqual({ host: '127.0.0.1', port: 7400 });

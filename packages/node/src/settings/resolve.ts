@@ -29,6 +29,7 @@ import {
 } from '../limits.ts';
 import { defaultProxyThreads } from '../sizing.ts';
 import { isLoopback } from './addresses.ts';
+import { readOtlpHeaders } from './otlp-headers.ts';
 import { readAuthority, readInitialJoinToken } from './authority.ts';
 import { checkTlsFiles } from './certificates.ts';
 import { credentialSources } from './credential-sources.ts';
@@ -145,6 +146,7 @@ function assemble(reader: Reader): Omit<NodeSettings, 'exposedFiles' | 'credenti
     clusterSecret: reader.secret('clusterSecret', 'clusterSecretFile'),
     logLevel: reader.choice('logLevel', 'info', LOG_LEVELS),
     otlpEndpoint: reader.otlpEndpoint(),
+    otlpHeaders: readOtlpHeaders(reader),
     initialConfig: reader.document('initialConfig', { isNeeded: !existsSync(join(dataDir, STORE)) }),
     drainMs: reader.integer('drainMs', DRAIN_DEFAULT_MS, { min: 0, max: DRAIN_MAX_MS }),
     snapshotEvery: snapshotEvery(reader),

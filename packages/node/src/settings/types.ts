@@ -80,6 +80,8 @@ export interface NodeSettings {
   readonly logLevel: string;
   /** The full URL for span export, or null to disable it. */
   readonly otlpEndpoint: string | null;
+  /** Sent with each export of spans. The names are in lower case. */
+  readonly otlpHeaders: Readonly<Record<string, string>>;
   /** The parsed but unvalidated first configuration of a new cluster, or null. */
   readonly initialConfig: unknown;
   readonly drainMs: number;

@@ -11,7 +11,7 @@ const log = createLogger({ level: 'silent', nodeId: 'n1', thread: 'main' });
 
 /** The collector's responses, in order. The last one repeats. */
 let responses: { readonly status: number; readonly retryAfter?: string }[];
-let received: { readonly names: string[]; readonly atMs: number }[];
+let received: { readonly names: string[]; readonly atMs: number; readonly apiKey: unknown }[];
 let server: Server;
 let spans: SpanExport;
 
@@ -24,13 +24,21 @@ async function receive(request: IncomingMessage, response: ServerResponse): Prom
     resourceSpans: { scopeSpans: { spans: { name: string }[] }[] }[];
   };
   const all = resourceSpans.flatMap((item) => item.scopeSpans).flatMap((item) => item.spans);
-  received.push({ names: all.map(({ name }) => name), atMs: performance.now() });
+  received.push({ names: all.map(({ name }) => name), atMs: performance.now(), apiKey: request.headers['x-api-key'] });
   const [{ status, retryAfter } = { status: 200 }] = responses.length > 1 ? responses.splice(0, 1) : responses;
+  response.setHeader('location', '/elsewhere');
   response.writeHead(status, retryAfter === undefined ? {} : { 'retry-after': retryAfter }).end('{}');
 }
 
 const exporter = (everyMs: number): SpanExport =>
-  new SpanExport({ url: `http://127.0.0.1:${portOf()}/v1/traces`, clusterName: 'test', nodeId: 'n1', log, everyMs });
+  new SpanExport({
+    url: `http://127.0.0.1:${portOf()}/v1/traces`,
+    headers: { 'x-api-key': 'secret' },
+    clusterName: 'test',
+    nodeId: 'n1',
+    log,
+    everyMs,
+  });
 
 beforeEach(async () => {
   responses = [{ status: 200 }];
@@ -51,6 +59,18 @@ it('batches queued spans into one request', async () => {
   spans.add(span('c'));
   await waitFor('the spans', () => received.length > 0);
   expect(received.map(({ names }) => names)).toEqual([['a', 'b', 'c']]);
+});
+
+it('sends the configured headers, and does not pass them on to the target of a redirect', async () => {
+  responses = [{ status: 307 }, { status: 200 }];
+  spans.add(span('a'));
+  await waitFor('the redirect', () => received.length === 1);
+  spans.add(span('b'));
+  await waitFor('the next request', () => received.length === 2);
+  expect(received).toMatchObject([
+    { names: ['a'], apiKey: 'secret' },
+    { names: ['b'], apiKey: 'secret' },
+  ]);
 });
 
 it('retries spans after the delay in Retry-After', async () => {

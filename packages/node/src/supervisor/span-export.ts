@@ -25,6 +25,8 @@ const CLOSING = ']}]}]}';
 
 export interface SpanExportOptions {
   readonly url: string;
+  /** Further request headers, with names in lower case. */
+  readonly headers: Readonly<Record<string, string>>;
   readonly clusterName: string;
   readonly nodeId: string;
   readonly log: Logger;
@@ -113,10 +115,13 @@ export class SpanExport {
   }
 
   async #send(spans: string): Promise<Outcome> {
+    const { url, headers } = this.#options;
     try {
-      const response = await fetch(this.#options.url, {
+      const response = await fetch(url, {
         method: 'POST',
-        headers: { 'content-type': 'application/json', 'user-agent': `flotilla/${VERSION}` },
+        headers: { 'user-agent': `flotilla/${VERSION}`, ...headers, 'content-type': 'application/json' },
+        // A redirect would pass an API key in these headers on to another server.
+        redirect: Object.keys(headers).length === 0 ? 'follow' : 'manual',
         body: this.#opening + spans.slice(0, -1) + CLOSING,
         signal: AbortSignal.timeout(SPANS_REQUEST_MAX_MS),
       });

@@ -79,8 +79,8 @@ export class Supervisor {
     this.#memory = allocateMemory(settings.proxyThreads);
     const usedBytes = new Float64Array(new SharedArrayBuffer(settings.proxyThreads * Float64Array.BYTES_PER_ELEMENT));
     this.#buffers = { directory: settings.bufferDir, maxBytes: settings.bufferMaxBytes, usedBytes };
-    const { otlpEndpoint, clusterName, nodeId } = settings;
-    this.#spans = otlpEndpoint === null ? null : new SpanExport({ url: otlpEndpoint, clusterName, nodeId, log });
+    const { otlpEndpoint: url, otlpHeaders: headers, clusterName, nodeId } = settings;
+    this.#spans = url === null ? null : new SpanExport({ url, headers, clusterName, nodeId, log });
     this.#accessFile = settings.accessLog ? new AccessFile(settings.accessLog, log) : null;
     this.#proxies = Array.from({ length: settings.proxyThreads }, (_, threadId) => this.#proxyThread(threadId));
     this.#control = new SupervisedThread({

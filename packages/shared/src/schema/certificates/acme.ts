@@ -19,7 +19,8 @@ export const AcmeSchema = closed(
     email: orNull(
       Type.String({
         maxLength: NAME_MAX_CHARS,
-        description: 'The address to which the CA may send notices about the account.',
+        description:
+          'The contact address of the account, which some CAs require. Do not expect warnings of expiry there.',
       }),
     ),
     directory: withDefault(
