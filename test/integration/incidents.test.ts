@@ -122,7 +122,7 @@ function documentOf({ app, dead, restarted, dns, receiver }: Addresses, uploaded
     ...['dead', 'half', 'restarted', 'discovered', 'zero'].map((pool) => route(pool, { pool })),
     route('no-login', login('logins')),
     route('bad-login', login('app')),
-    route('oidc', { filters: [oidc] }),
+    route('oidc', { filters: [{ ...oidc, anyUser: true }] }),
     route('limited', { filters: [{ type: 'rate-limit', requests: 1, perMs: 10_000 }] }),
     route('cached', { filters: [{ type: 'cache' }] }),
     route('closed', { filters: [{ type: 'maintenance' }] }),

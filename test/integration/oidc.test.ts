@@ -62,6 +62,7 @@ async function startSite() {
     clientSecret: 'client',
     sessionSecret: 'session',
     refresh: 'token',
+    anyUser: true,
     claimHeaders: { 'X-User': 'sub' },
   };
   const cluster = await Cluster.start({

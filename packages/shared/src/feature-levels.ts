@@ -288,7 +288,9 @@ export const FEATURE_LEVELS = [
     level: 12,
     version: '0.10.0',
     commit: null,
-    features: {},
+    features: {
+      loginDecisions: 'A new or changed `jwt` or `oidc` filter must state whom it admits.',
+    },
     shims: [],
     fallbacks: [],
   },

@@ -120,6 +120,12 @@ export const OUTCOMES = {
     CHECK_LOG,
   ),
   'login-failed': failure('request', 'proxy', 'The response of the OpenID Connect provider is unusable.', CHECK_LOG),
+  'claims-omitted': failure(
+    'request',
+    'proxy',
+    'The identity provider left out a required claim, as Entra ID does with `groups` if a user has more than 200.',
+    'Let it send only the groups that are assigned to the application, or require roles instead.',
+  ),
   'client-ca-missing': failure('request', 'proxy', 'The `ca` of `client-certificate` does not exist.', 'Upload it.'),
   'files-denied': failure(
     'request',

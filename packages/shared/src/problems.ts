@@ -65,6 +65,7 @@ export const PROBLEM_CODES = [
   'backup-failed',
   'backup-overdue',
   'backend-rejecting',
+  'login-unrestricted',
 ] as const;
 
 export type ProblemCode = (typeof PROBLEM_CODES)[number];

@@ -85,18 +85,19 @@ mirror: |
   filters: [{ type: mirror, pool: next, ratio: 0.1, when: { method: GET } }]
 
 oidc: |
-  # Require a login, and pass the user's ID on. "oidc-client" and "oidc-session" name secrets.
+  # Admit the group "staff", and pass the user's ID on. "oidc-client" and "oidc-session" name secrets.
   filters:
     - type: oidc
       issuer: https://id.example.com
       clientId: shop
       clientSecret: oidc-client
       sessionSecret: oidc-session
+      requiredClaims: [{ claim: groups, values: [staff] }]
       claimHeaders: { X-User: sub }
 
 oidc.requiredClaims[]: |
-  # Admit only members of the group "staff".
-  requiredClaims: [{ claim: groups, values: [staff] }]
+  # Admit only the accounts of one Google Workspace domain.
+  requiredClaims: [{ claim: hd, values: [example.com] }]
 
 plugin: |
   # Run tenant.ts from each node's pluginDir, with one setting.

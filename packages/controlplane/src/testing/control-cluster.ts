@@ -166,10 +166,13 @@ export class TestCluster {
   }
 
   /** Starts a single node from a backup of the state, which must have no pins. */
-  async startFrom(state: ReadonlyState): Promise<TestNode> {
+  async startFrom(state: ReadonlyState, headers: Record<string, string> = {}): Promise<TestNode> {
     restoreInto(join(this.directory, 'n1'), JSON.parse([...captureBackup(state, true)].join('')) as Backup);
     const [node] = (await this.start(1)) as [TestNode];
-    await waitFor('a member', async () => (await node.request('/v1/backup')).body?.tables?.members.length === 1);
+    await waitFor(
+      'a member',
+      async () => (await node.request('/v1/backup', { headers })).body?.tables?.members.length === 1,
+    );
     return node;
   }
 

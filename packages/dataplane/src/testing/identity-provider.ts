@@ -33,6 +33,17 @@ export class IdentityProvider {
   loginCount = 0;
   paths: string[] = [];
   readonly #server = createServer();
+  readonly #isLikeGoogle: boolean;
+  /** Whether the latest authorization request had the parameters for which Google issues a refresh token. */
+  #wantsOffline = false;
+
+  /**
+   * Like Google, a provider can lack a logout endpoint, issue refresh tokens only for `access_type=offline` with
+   * `prompt=consent`, and end all refresh tokens of the user if one is revoked.
+   */
+  constructor({ isLikeGoogle = false } = {}) {
+    this.#isLikeGoogle = isLikeGoogle;
+  }
 
   get port(): number {
     return (this.#server.address() as AddressInfo).port;
@@ -62,7 +73,11 @@ export class IdentityProvider {
     const provider = new Provider(this.issuer, this.#configuration(sites));
     provider.use(async (context, next) => {
       await next();
-      if (context.path === '/token/revocation') this.revoked.push(context['oidc'].params.token);
+      if (context.path === '/token/revocation') {
+        this.revoked.push(context['oidc'].params.token);
+        for (const token of this.#isLikeGoogle ? this.issued : [])
+          await (await provider.RefreshToken.find(token))?.destroy();
+      }
       if (context.path !== '/token') return;
       const body = context.body as Record<string, string | undefined>;
       this.credentials = atob(context.get('authorization').slice('Basic '.length));
@@ -93,6 +108,7 @@ export class IdentityProvider {
 
   async #interact(provider: Provider, request: IncomingMessage, response: ServerResponse): Promise<void> {
     const { params, prompt, session } = await provider.interactionDetails(request, response);
+    this.#wantsOffline = params['access_type'] === 'offline' && params['prompt'] === 'consent';
     const accountId = prompt.name === 'login' ? this.user : (session?.accountId ?? null);
     if (accountId === null) return provider.interactionFinished(request, response, { error: 'access_denied' });
     const grant = new provider.Grant({ accountId, clientId: params['client_id'] as string });
@@ -130,14 +146,18 @@ export class IdentityProvider {
       features: {
         devInteractions: { enabled: false },
         revocation: { enabled: true, allowedPolicy: () => true },
-        rpInitiatedLogout: { logoutSource: (context, form) => void (context.body = form) },
+        rpInitiatedLogout: {
+          enabled: !this.#isLikeGoogle,
+          logoutSource: (context, form) => void (context.body = form),
+        },
       },
       pkce: { required: () => true },
       ttl: {
         ...Object.fromEntries(lifetimes.map((name) => [name, LIFETIME_SECONDS])),
         AccessToken: () => this.accessTokenSeconds,
       },
-      issueRefreshToken: () => true,
+      extraParams: ['access_type'],
+      issueRefreshToken: () => !this.#isLikeGoogle || this.#wantsOffline,
       // A token that is used twice revokes the whole grant.
       rotateRefreshToken: (context) => context.oidc.client?.clientId === 'rotating',
       findAccount: (_, sub) => {

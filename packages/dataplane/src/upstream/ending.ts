@@ -39,6 +39,8 @@ export function outcomeOf(ending: Ending): OutcomeName {
   }
   if (ROUTINE_CLOSES.has(reason) || (reason === 'drain-deadline' && phase === 'stream')) return 'stream-closed';
   if (reason === 'backend-down' && ending.isWithdrawn === true) return 'stream-closed';
+  // Its status is 403, but the operator has to act, because the user may be entitled to the page.
+  if (reason === 'claims-omitted') return reason;
   if (ending.isConfigured === true && status < 500) return 'refused';
   if (reason === 'client-timeout' || reason === 'stale-connection') return reason;
   // Plug-ins choose their own reasons, which must not make a 5xx response look like a success.

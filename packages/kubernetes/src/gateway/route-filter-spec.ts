@@ -1,8 +1,8 @@
 /** Validates the `spec` of a RouteFilter, and confines its filters to their namespace. It reads no other objects. */
 import { hash } from 'node:crypto';
 import { resourceName } from '@flotilla/controlplane/provider';
-import { type FilterInput, isObject } from '@flotilla/shared';
-import { namesUsedBy, validateConfig } from '@flotilla/shared/schema';
+import { type FilterInput, isObject, LEVEL_OF } from '@flotilla/shared';
+import { addedLogins, findUndecidedLogins, namesUsedBy, validateConfig } from '@flotilla/shared/schema';
 import {
   changesOnlyResponses,
   describeErrors,
@@ -50,8 +50,22 @@ const PLACEHOLDER_POOL = 'pool';
 const LIMIT_NAME_MAX_CHARS = 46;
 const LIMIT_HASH_CHARS = 16;
 
-export const readFilters = (object: RouteFilter): Reading<CheckedSpec> =>
-  readSpec(object, { kind: 'route', check: (spec) => checkSpec(spec, object), accessOf });
+/** `level` is the cluster's feature level. */
+export function readFilters(object: RouteFilter, level: number): Reading<CheckedSpec> {
+  const check = (spec: Spec): CheckedSpec | string => {
+    const checked = checkSpec(spec, object);
+    if (typeof checked === 'string' || level < LEVEL_OF.loginDecisions || isAccepted(object)) return checked;
+    const errors = addedLogins(spec, () => findUndecidedLogins(object.status?.lastValidSpec));
+    return errors.length > 0 ? describeErrors(errors) : checked;
+  };
+  return readSpec(object, { kind: 'route', check, accessOf });
+}
+
+/** Whether the status shows that the current spec has been accepted. It may lack `lastValidSpec` all the same. */
+function isAccepted({ metadata, status }: RouteFilter): boolean {
+  const [accepted] = status?.conditions ?? [];
+  return accepted?.status === 'True' && accepted.observedGeneration === metadata.generation;
+}
 
 /** Returns the parts of a spec that may decide about access. A rate limit must exist, but may keep its old values. */
 function accessOf(spec: Spec): Spec {

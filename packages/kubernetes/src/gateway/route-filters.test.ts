@@ -1,6 +1,7 @@
 /** Tests what RouteFilters may refer to, and the statuses that report their errors. */
+import { LEVEL_OF } from '@flotilla/shared';
 import { CERTIFICATE_ONE } from '@flotilla/shared/testing';
-import { expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { gatewayApi } from '../testing/gateway.ts';
 import type { Manifest } from '../testing/objects.ts';
 
@@ -92,6 +93,35 @@ test.each<[object[], boolean]>([
   expect(result.statuses()['RouteFilter f']).toMatchObject({
     conditions: [{ status: 'False', message: expect.stringContaining(isServed ? 'stay in use' : 'is invalid') }],
     lastValidSpec: { filters: [DENY, { perMs: 60_000 }] },
+  });
+});
+
+describe('a login that does not state whom it admits', () => {
+  function apply(filters: object[], level: number, status?: unknown, generation = 1) {
+    const [user, object, secret] = site({ filters });
+    const written = { ...object!, metadata: { ...object!.metadata, generation }, status };
+    const result = translateWith({ membership: { level, nodes: [] } }, gateway(), user!, written, secret!);
+    const isServed = result.config().listeners[0]?.routes[0]?.respond?.status !== 500;
+    return { isServed, status: result.statuses()['RouteFilter f'] as object };
+  }
+  const LEVEL = LEVEL_OF.loginDecisions;
+  const reported = (status: string) => ({
+    conditions: [{ status, message: expect.stringContaining('anyUser: true') }],
+  });
+
+  test('closes the rule of a new RouteFilter until it has the decision', () => {
+    const refused = apply([OIDC], LEVEL);
+    expect(refused).toMatchObject({ isServed: false, status: reported('False') });
+    expect(apply([OIDC], LEVEL, refused.status).isServed).toBe(false);
+    expect(apply([{ ...OIDC, anyUser: true }], LEVEL, refused.status, 2).isServed).toBe(true);
+  });
+
+  test('keeps serving after an upgrade and edits of other filters, but not after its own edit', () => {
+    const { status } = apply([OIDC], LEVEL - 1);
+    expect(apply([OIDC], LEVEL, { ...status, lastValidSpec: undefined }).isServed).toBe(true);
+    expect(apply([LIMIT, OIDC], LEVEL, status, 2)).toMatchObject({ isServed: true, status: reported('True') });
+    const edited = apply([{ ...OIDC, clientId: 'other' }], LEVEL, status, 2);
+    expect([edited.isServed, apply([OIDC], LEVEL, edited.status, 3).isServed]).toEqual([false, true]);
   });
 });
 

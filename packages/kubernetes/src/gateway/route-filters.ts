@@ -1,8 +1,8 @@
 /** Resolves the Secrets and Services of RouteFilters, and computes their statuses. */
 import type { Resource } from '@flotilla/controlplane/provider';
 import type { FilterInput } from '@flotilla/shared';
-import { namesUsedBy } from '@flotilla/shared/schema';
-import type { Reading } from '../own-specs.ts';
+import { findUndecidedLogins, namesUsedBy } from '@flotilla/shared/schema';
+import { describeErrors, type Reading } from '../own-specs.ts';
 import { isRemote } from '../remote-host.ts';
 import type { PoolRequest } from '../services/backend.ts';
 import type { Objects, ObjectUpdate, TranslatorOptions } from '../translator.ts';
@@ -65,16 +65,21 @@ export class RouteFilters {
         const reason = rejection(secret);
         return reason === undefined ? [] : invalid(object, `Flotilla rejected ${secret.object}: ${reason}`);
       });
-      const { ignoredEdit, lastValidSpec } = readings.getOrInsertComputed(object, readFilters);
+      const { ignoredEdit, lastValidSpec } = this.#read(object);
       const problem = resolved.problem ?? rejected ?? (ignoredEdit === null ? null : invalid(object, ignoredEdit));
-      const conditions = conditionsOf([holds('Accepted', problem)], object, previous, now);
+      const warning = describeErrors(findUndecidedLogins(lastValidSpec));
+      const conditions = conditionsOf([holds('Accepted', problem, warning)], object, previous, now);
       return [{ kind: 'RouteFilter', object, status: { conditions, lastValidSpec } }];
     });
   }
 
+  #read(object: RouteFilter): Reading<CheckedSpec> {
+    return readings.getOrInsertComputed(object, () => readFilters(object, this.#options.membership?.level ?? 0));
+  }
+
   #resolve(object: RouteFilter): Resolved {
     const refuse = (text: string): Resolved => ({ ...NOTHING, problem: invalid(object, text) });
-    const spec = readings.getOrInsertComputed(object, readFilters).result;
+    const spec = this.#read(object).result;
     if (typeof spec === 'string') return refuse(spec);
     const namespace = namespaceOf(object);
     const secrets: Resource[] = [];

@@ -52,6 +52,7 @@ export { acmeWarnings, answerableChallenges } from './certificates/relations-acm
 export { findDnsErrors } from './steering/relations-dns-names.ts';
 export { kernelAddresses, kernelObstacle, kernelEndpoint, kernelPool } from './steering/relations-engine.ts';
 export { filtersOf, namesUsedBy } from './filters/relations.ts';
+export { addedLogins, findUndecidedLogins, type UndecidedLogin } from './filters/undecided-logins.ts';
 export { examinesBody, secretsOfPool, unescapeStep } from './pools/relations-health.ts';
 export {
   type ConditionsConfig,

@@ -9,6 +9,7 @@ import { configContext } from '../configuration/index.ts';
 import { providedRivals, takenHosts } from './gate/rivals.ts';
 import { appRoutes } from './routes.ts';
 
+export { fileOfApp } from './resources/versions.ts';
 export { Holdings, type ItemKind } from './scope/holdings.ts';
 
 const RETIRE_EVERY_MS = 5_000;

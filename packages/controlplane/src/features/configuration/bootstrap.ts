@@ -8,6 +8,7 @@ import type { ClusterHost } from '../../host/cluster-host.ts';
 import type { Sealing } from '../../secrets/seal-draft.ts';
 import { admit } from './admission.ts';
 import { canonicalConfig } from './canonical.ts';
+import { checkLoginDecisions } from './login-decisions.ts';
 
 const AFFINITY_KEY_BYTES = 32;
 
@@ -19,6 +20,7 @@ export function bootstrapTask(host: ClusterHost, seedConfig: unknown, sealing: S
     if (host.revision > 0 || seedConfig === null || seedConfig === undefined || isSeedRefused) return;
     try {
       const draft = { type: 'config.replace', document: canonicalConfig(seedConfig), ifMatch: 0 } as const;
+      checkLoginDecisions(host.state, draft);
       // Plug-ins, ports and BGP nodes are not checked, because the other members may not have started yet.
       await host.proposeOwn((await admit(host, sealing, draft, true)).draft);
       log.info({ revision: host.revision }, 'initial configuration applied');

@@ -11,7 +11,7 @@ import {
   type SecretConfig,
 } from '@flotilla/shared';
 import { checkCertificates, documentWarnings } from '@flotilla/shared/runtime';
-import { findDnsErrors, findMistakes, NEWEST_LEVEL, validateConfig } from '@flotilla/shared/schema';
+import { addedLogins, findDnsErrors, findMistakes, NEWEST_LEVEL, validateConfig } from '@flotilla/shared/schema';
 import { parseYaml } from '@flotilla/shared/yaml';
 import { ALL_KEPT, canonicalConfig, KEPT_PLACEHOLDER } from './canonical.ts';
 import { isSealed } from '../../secrets/keyring.ts';
@@ -43,7 +43,7 @@ export function checkDocument(source: string | object, mayHaveApps = false): Doc
   const errors = findContentErrors({ kind: 'document', value: document });
   // Validation would quote the value, which may be a password or a private key.
   const reported = new Set(errors.map(({ path }) => path));
-  refuse([...others.filter(({ path }) => !reported.has(path)), ...errors]);
+  refuse([...others.filter(({ path }) => !reported.has(path)), ...errors, ...addedLogins(document, () => [])]);
   // Unreachable, because `refuse` has thrown. The check only narrows the type.
   if (!validated.ok) return { warnings: [], notChecked: [] };
   refuse(findDnsErrors(validated.config, [TYPICAL_NODE_ID]));

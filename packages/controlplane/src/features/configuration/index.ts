@@ -14,6 +14,7 @@ export { refuseDoubts } from './document-writes.ts';
 export { examineDelta, examineDocument, type Examined, withPaths } from './examine.ts';
 export { guardOf, type GuardParameters, withGuardParameters } from './guard-query.ts';
 export { KEEP_PARAMETERS, keepCurrentValues, type KeptApps } from './keep.ts';
+export { refuseAddedLogins } from './login-decisions.ts';
 export { secretReader } from './planned-mistakes.ts';
 export { type ConfigContext, needGuardLevel, needLevel } from './submit.ts';
 export { hidesCertificate } from './unseen-upload.ts';

@@ -16,6 +16,7 @@ import { commitJudged, type GateContext, type Intention, judgeWrite } from './ap
 import { checkBgpNodes } from './bgp-checks.ts';
 import { guardOf, type GuardParameters } from './guard-query.ts';
 import { commitInSteps } from './large-document.ts';
+import { checkLoginDecisions } from './login-decisions.ts';
 import { writtenMistakes } from './planned-mistakes.ts';
 import { checkSingleRoute, writtenRouteWarnings } from './route-warnings.ts';
 import type { ConfigCommand } from './state/plan-result.ts';
@@ -61,6 +62,7 @@ export async function submit(
     !isRollback && !['config.rollback', 'backend.set'].includes(given.type),
   );
   if (guard !== null) await needGuardLevel(host);
+  if (!isRollback) checkLoginDecisions(host.state, given);
   if (dryRun === true) {
     const result = await preview(host, context.sealing, given);
     const bgpWarnings = checkBgpNodes(host, given, force);

@@ -1,6 +1,8 @@
 /**
  * Keeps the encrypted records of `oidc` logins, and passes the requests of the proxy threads on to the peers. Nothing
  * of it is in the log or on disk. A witness takes part too, so that two nodes and a witness have a majority.
+ * It also reports the login filters that do not state whom they admit.
+ * @dependsOn apps, configuration
  */
 import { exchangeLogin, LOGIN_RECORD_MAX_CHARS, LoginTable } from '@flotilla/shared';
 import type { LoginReply, LoginRequest } from '@flotilla/shared';
@@ -9,6 +11,7 @@ import type { Feature, NodeServices } from '../../node/feature.ts';
 import type { Member } from '../../node/member.ts';
 import type { Caller } from '../../rpc/delegated-call.ts';
 import { PeerConnections } from '../../rpc/peer-connections.ts';
+import { undecidedLogins } from './undecided.ts';
 
 const PATH = '/v1/logins/requests';
 const CALLER: Caller = { role: 'admin', actor: 'logins', authorization: null };
@@ -37,6 +40,7 @@ export const logins: Feature = (node) => {
       const options = { config: { role: CALLER.role }, schema: { hide: true, body: RequestSchema } };
       app.post(PATH, options, ({ body }) => service.apply(body as LoginRequest));
     },
+    clusterFindings: undecidedLogins,
     attach: (member) => ({
       onChange({ members }) {
         if (members.length > 0) service.connections.keepOnly(memberIds(member));

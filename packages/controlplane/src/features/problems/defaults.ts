@@ -61,6 +61,7 @@ export const DEFAULTS: Readonly<Record<ProblemCode, Defaults>> = {
   'discovery-failing': warning('health', 'The pool keeps its last known backends.'),
   'provider-failing': warning('providers list', 'Its routes and backends may be out of date.'),
   'route-unprotected': warning('providers list', 'Some requests bypass an access rule.'),
+  'login-unrestricted': warning('get config', 'More users may have access than intended.'),
   'limit-degraded': warning('doctor', 'Clients may be limited sooner than configured.'),
   'sessions-full': warning('sessions', 'Sessions may lose their backend.'),
   'notification-failing': warning('notify test', 'Clients notice nothing, but problems are not reported.'),

@@ -170,11 +170,12 @@ export function traffic(body: ApiResponse<'GET /v1/traffic'>, { own }: Call): ty
 }
 
 /** What the subject of a problem names. A team also sees the faults of the cluster that keep its clients or changes out. */
-const SUBJECTS: Partial<Record<ProblemCode, ItemKind | 'guard' | 'token' | 'cluster'>> = {
+const SUBJECTS: Partial<Record<ProblemCode, ItemKind | 'app' | 'guard' | 'token' | 'cluster'>> = {
   'site-failing': 'host',
   'clients-giving-up': 'host',
   'certificate-wrong': 'host',
   'host-taken': 'host',
+  'login-unrestricted': 'app',
   'pool-down': 'pool',
   'pool-overloaded': 'pool',
   'backend-down': 'pool',
@@ -206,6 +207,7 @@ function isOwnProblem({ code, subject }: { readonly code: string; readonly subje
   if (kind === undefined || kind === 'cluster') return kind === 'cluster';
   if (kind === 'guard') return isOwnGuard(own, own.state.guards.get(subject)) || own.hasRevision(Number(subject));
   if (kind === 'certificate') return concernsApps(own, subject);
+  if (kind === 'app') return own.hasApp(/^app\/(.+)/.exec(subject)?.[1]);
   if (kind === 'token') return own.hasToken(subject);
   return own.has(kind, subject.split('/')[0] ?? '');
 }

@@ -92,7 +92,14 @@ const SENDERS = {
   'health check': { health: { protocol: 'redis', passwordSecret: 'wiki' } },
   login: {
     filters: [
-      { type: 'oidc', issuer: 'https://127.0.1.9', clientId: 'a', clientSecret: 'wiki', sessionSecret: 'cookie' },
+      {
+        type: 'oidc',
+        issuer: 'https://127.0.1.9',
+        clientId: 'a',
+        clientSecret: 'wiki',
+        sessionSecret: 'cookie',
+        anyUser: true,
+      },
     ],
   },
 };

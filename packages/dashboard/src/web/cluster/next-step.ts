@@ -31,6 +31,7 @@ export function nextPage(
   if ((command === 'failures' || command === 'top') && role === 'viewer' && apps === undefined)
     return ['backends', { pool: option === '--pool' ? value : poolOf(problem) }];
   if (command === 'failures') return ['failures', option === undefined ? {} : { [option.slice(2)]: value }];
+  if (command === 'get') return [option === 'app' ? 'apps' : 'config'];
   const page = PAGES[command];
   if (page !== undefined) return [page];
   const pool = poolOf(problem);

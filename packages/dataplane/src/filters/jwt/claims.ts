@@ -1,7 +1,9 @@
 /** Evaluates the `requiredClaims` and `claimHeaders` of the `jwt` and `oidc` filters. */
-import { fieldText, type FilterConfigOf, type HeaderField } from '@flotilla/shared';
+import { fieldText, type FilterConfigOf, type FilterServices, type HeaderField } from '@flotilla/shared';
 
 export type Claims = Readonly<Record<string, unknown>>;
+/** `omitted` refuses a user who may meet the rules, but whose provider has left out a required claim. */
+export type ClaimsResult = 'allowed' | 'denied' | 'omitted';
 type ClaimRules = Pick<FilterConfigOf<'jwt'>, 'requiredClaims' | 'claimHeaders'>;
 
 /** Claims whose text is a list separated by spaces (RFC 8693 §4.2). */
@@ -21,12 +23,31 @@ export function parseClaims(json: string): Claims {
 export const claimsOfToken = (token: string): Claims =>
   parseClaims(new TextDecoder().decode(Buffer.from(token.split('.')[1] ?? '', 'base64url')));
 
-export function hasRequiredClaims({ requiredClaims }: ClaimRules, claims: Claims): boolean {
-  return requiredClaims.every(({ claim, values }) => {
-    const found = claimAt(claims, claim);
-    const items: unknown[] = typeof found === 'string' && SCOPE_CLAIMS.has(claim) ? found.split(' ') : [found].flat();
-    return items.some((item) => isScalar(item) && values.includes(String(item)));
-  });
+export function checkClaims({ requiredClaims }: ClaimRules, claims: Claims, services: FilterServices): ClaimsResult {
+  if (requiredClaims.every((rule) => isMet(rule, claims))) return 'allowed';
+  const unmet = requiredClaims.filter((rule) => !isMet(rule, claims)).map(({ claim }) => claim);
+  if (!unmet.every((claim) => isOmitted(claim, claims))) return 'denied';
+  services.warn(
+    `a user was refused, because the provider left out the claim ${unmet.join(', ')}. Entra ID does that above 200 groups; ` +
+      'let it send only the groups that are assigned to the application, or require roles instead',
+  );
+  return 'omitted';
+}
+
+function isMet({ claim, values }: ClaimRules['requiredClaims'][number], claims: Claims): boolean {
+  const found = claimAt(claims, claim);
+  const items: unknown[] = typeof found === 'string' && SCOPE_CLAIMS.has(claim) ? found.split(' ') : [found].flat();
+  return items.some((item) => isScalar(item) && values.includes(String(item)));
+}
+
+/**
+ * Whether the provider has replaced a claim with a reference to another server (OpenID Connect Core §5.6.2). Entra ID
+ * sends `hasgroups` instead if the token is part of a URL.
+ */
+function isOmitted(claim: string, claims: Claims): boolean {
+  if (claimAt(claims, claim) !== undefined) return false;
+  if (claim === 'groups' && [true, 'true'].includes(claims['hasgroups'] as boolean | string)) return true;
+  return claimAt(claims['_claim_names'], claim) !== undefined;
 }
 
 /** Returns no header for a claim that is absent or null. */

@@ -21,6 +21,7 @@ function challenge(status: number, reason: string, error?: string, description?:
 const MISSING = challenge(401, 'token-missing');
 const AMBIGUOUS = challenge(400, 'token-invalid', 'invalid_request', 'there are several Authorization headers');
 const DENIED = challenge(403, 'claims-denied', 'insufficient_scope', 'the token lacks a required claim value');
+const OMITTED = challenge(403, 'claims-omitted', 'insufficient_scope', 'the provider left out a required claim');
 
 export const jwt: BuiltInFilter<'jwt'> = (config, services, context) => {
   const { jwksUrl, keySecret, cookie, forwardToken } = config;
@@ -43,7 +44,7 @@ export const jwt: BuiltInFilter<'jwt'> = (config, services, context) => {
       case 'overloaded':
         return { status: 503, reason: 'overload' };
       case 'valid':
-        if (!outcome.isAllowed) return refuse('denied', DENIED);
+        if (outcome.access !== 'allowed') return refuse('denied', outcome.access === 'denied' ? DENIED : OMITTED);
         if (!forwardToken) consumeAuthorization(request);
         // The backend may read the cookie without verifying it, so it must not hold a second token.
         if (cookie !== null)

@@ -184,6 +184,23 @@ test('returns 403 unless every required claim has one of its values', async () =
   }
 });
 
+test.each([
+  [{ _claim_names: { groups: 'src1' } }, 'claims-omitted'],
+  [{ hasgroups: true }, 'claims-omitted'],
+  [{ hasgroups: true, tid: 'other' }, 'claims-denied'],
+  [{ hasgroups: true, groups: ['staff'] }, 'claims-denied'],
+  [{ _claim_names: { roles: 'src1' } }, 'claims-denied'],
+])('refuses a token with %j as %s', async (claims, reason) => {
+  const requiredClaims = [
+    { claim: 'groups', values: ['ops'] },
+    { claim: 'tid', values: ['ours'] },
+  ];
+  const { get, logLines } = await start({ requiredClaims });
+  const { status, headers } = await get(await sign({ tid: 'ours', ...claims }));
+  expect([status, headers['x-flotilla-error']]).toEqual([403, reason]);
+  expect(logLines.join().includes('left out the claim groups')).toBe(reason === 'claims-omitted');
+});
+
 test('reads the token from a cookie, and forwards no token that it has not verified', async () => {
   const { request, app } = await start({ cookie: 'jwt' });
   const token = await sign();

@@ -2,7 +2,7 @@
 import { hash } from 'node:crypto';
 import { BoundedMap, type FilterConfigOf, type FilterServices, type HeaderField } from '@flotilla/shared';
 import type * as Jose from 'jose';
-import { claimFields, claimsOfToken, hasRequiredClaims } from './claims.ts';
+import { checkClaims, claimFields, claimsOfToken, type ClaimsResult } from './claims.ts';
 import type { KeySource } from './key-source.ts';
 import { candidateKeys, type KeySet } from './keys.ts';
 
@@ -14,7 +14,12 @@ const FIELD_BYTES = 96;
 const PENDING_MAX_COUNT = 2_048;
 
 export type Outcome =
-  | { readonly kind: 'valid'; readonly isAllowed: boolean; readonly fields: HeaderField[]; readonly expiresMs: number }
+  | {
+      readonly kind: 'valid';
+      readonly access: ClaimsResult;
+      readonly fields: HeaderField[];
+      readonly expiresMs: number;
+    }
   /** `description` is a fixed text for the client. */
   | { readonly kind: 'invalid'; readonly description: string }
   | { readonly kind: 'unavailable' | 'overloaded' };
@@ -102,8 +107,8 @@ export class Verifier {
   #accept(keys: KeySet, token: string, { exp }: Jose.JWTPayload): Valid {
     const claims = claimsOfToken(token);
     const fields = claimFields(this.#config, claims);
-    const isAllowed = hasRequiredClaims(this.#config, claims);
-    const valid: Valid = { kind: 'valid', isAllowed, fields, expiresMs: (exp ?? Infinity) * 1_000 };
+    const access = checkClaims(this.#config, claims, this.#services);
+    const valid: Valid = { kind: 'valid', access, fields, expiresMs: (exp ?? Infinity) * 1_000 };
     const cache = this.#caches.get(keys) ?? new BoundedMap<Valid>(CACHE_MAX_BYTES);
     this.#caches.set(keys, cache);
     const bytes = fields.reduce((sum, [, value]) => sum + FIELD_BYTES + value.length, ENTRY_BYTES);

@@ -3,7 +3,7 @@ import type { FilterConfigOf, FilterRequest, FilterResponse, FilterResult, Filte
 import type { HeaderField, HttpFilter, LocalResponse } from '@flotilla/shared';
 import type { DataplaneContext } from '../../base/context.ts';
 import type { BuiltInFilter } from '../../filter/built-in.ts';
-import { claimFields, hasRequiredClaims } from '../jwt/claims.ts';
+import { checkClaims, claimFields } from '../jwt/claims.ts';
 import { Cookies, type Session } from './cookies.ts';
 import { LoginFlow, NO_STORE } from './login.ts';
 import { isFrame, isNavigation, isPrefetch } from './navigation.ts';
@@ -96,9 +96,10 @@ class OidcFilter implements HttpFilter<State> {
   }
 
   #admit({ headers }: FilterRequest, { claims, accessToken, accessExpiresMs = Infinity }: Session): FilterResult {
-    if (!hasRequiredClaims(this.#config, claims)) {
+    const access = checkClaims(this.#config, claims, this.#services);
+    if (access !== 'allowed') {
       this.#services.count('denied');
-      return { status: 403, reason: 'claims-denied' };
+      return { status: 403, reason: access === 'denied' ? 'claims-denied' : 'claims-omitted' };
     }
     for (const [name, value] of claimFields(this.#config, claims)) headers.append(name, value);
     if (!this.#config.forwardAccessToken) return undefined;

@@ -219,6 +219,20 @@ test('applies the required claims of each route to a shared session', async () =
   expect(app.seen.map(({ headers }) => [headers['x-user'], headers.cookie])).toEqual([['ada', undefined]]);
 });
 
+test('refuses a user whose groups the provider has left out, and reports that as a failure', async () => {
+  provider.accounts.set('ada', {
+    _claim_names: { groups: 'src1' },
+    _claim_sources: { src1: { endpoint: `${provider.issuer}/groups` } },
+  });
+  const { browser, logLines, nodes } = await startOidcSite(provider, {
+    requiredClaims: [{ claim: 'groups', values: ['staff'] }],
+  });
+  const { status, headers } = await browser.visit(HOME);
+  expect([status, headers['x-flotilla-error']]).toEqual([403, 'claims-omitted']);
+  expect(logLines).toEqual([expect.stringContaining('left out the claim groups')]);
+  expect(nodes[0].failures).toMatchObject([{ status: 403, outcome: 'claims-omitted' }]);
+});
+
 test('ignores a session that was changed, or made for another host, client or issuer', async () => {
   const routes = [
     { match: { path: '/client' }, pool: 'app', filters: [oidcFilter(provider, { clientId: 'rotating' })] },

@@ -17,6 +17,9 @@ const RANDOM_BYTES = 16;
 /** The target is part of the provider's URL, whose length is limited. */
 const TARGET_MAX_CHARS = 2_000;
 const POSTPONE_MS = 60_000;
+const NO_REFRESH_TOKEN =
+  'the provider issued no refresh token, so sessions end early. For Google, set authorizationParameters to ' +
+  '{ access_type: offline, prompt: consent }. Most other providers need the scope offline_access';
 export const NO_STORE: HeaderField = ['Cache-Control', 'no-store'];
 /** The session at the provider would log the next user of the browser in without a password. */
 const LOGOUT_INCOMPLETE: LocalResponse = {
@@ -114,8 +117,7 @@ export class LoginFlow {
       this.#services.count('refresh-failed');
       return this.#store(request, { ...previous, postponedUntilMs: Date.now() + POSTPONE_MS }, returnUrl);
     }
-    if (login.needsTokens && session.refreshToken === undefined)
-      this.#services.warn('the provider issued no refresh token, so sessions end early; try the scope offline_access');
+    if (login.needsTokens && session.refreshToken === undefined) this.#services.warn(NO_REFRESH_TOKEN);
     if (!login.needsTokens) session = { ...session, refreshToken: undefined, accessToken: undefined };
     this.#services.count('logged-in');
     return this.#store(request, { ...session, afterLogoutMs }, returnUrl);

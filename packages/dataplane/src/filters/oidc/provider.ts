@@ -105,12 +105,16 @@ export class Provider {
     };
   }
 
-  /** Never rejects. */
+  /**
+   * Never rejects. A revocation may end the user's whole grant (RFC 7009 §2.1), which at a provider without logouts of
+   * single sessions, such as Google, covers all of the user's browsers.
+   */
   async revoke({ refreshToken }: Session): Promise<void> {
     if (refreshToken === undefined) return;
     try {
       const { library, client, metadata } = await this.#discovered();
-      if (metadata.revocation_endpoint === undefined) return;
+      const { revokeAtLogout = metadata.end_session_endpoint !== undefined } = this.#config;
+      if (!revokeAtLogout || metadata.revocation_endpoint === undefined) return;
       await library.tokenRevocation(client, refreshToken, { token_type_hint: 'refresh_token' });
     } catch (error) {
       this.#services.warn(`a refresh token could not be revoked: ${describeError(error)}`);

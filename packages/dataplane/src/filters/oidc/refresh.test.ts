@@ -1,5 +1,5 @@
 /** Tests how the `oidc` filter refreshes and ends sessions, against `oidc-provider`. */
-import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import type { Browser } from '../../testing/browser.ts';
 import { filterEvents } from '../../testing/configured-proxy.ts';
 import { IdentityProvider } from '../../testing/identity-provider.ts';
@@ -155,4 +155,39 @@ test('forwards the access token on one route after a login on a route that does 
   await browser.visit(HOME);
   await browser.fetch(`${HOME}api`);
   expect(app.seen.map(({ headers }) => 'authorization' in headers)).toEqual([false, true]);
+});
+
+describe('with a provider like Google', () => {
+  const google = new IdentityProvider({ isLikeGoogle: true });
+  const OFFLINE = { refresh: 'token', authorizationParameters: { access_type: 'offline', prompt: 'consent' } } as const;
+  beforeAll(() => google.listen());
+  beforeEach(() => google.reset());
+  afterAll(() => google.close());
+
+  test('logs the parameters that are needed for a refresh token', async () => {
+    const { browser, logLines } = await startOidcSite(google, { refresh: 'token' });
+    await browser.visit(HOME);
+    expect(logLines).toEqual([expect.stringContaining('{ access_type: offline, prompt: consent }')]);
+  });
+
+  test.each([
+    [{}, 200],
+    [{ revokeAtLogout: true }, 401],
+  ])('after a logout with %j, refuses a copy of the session, and gives another browser %i', async (fields, status) => {
+    const { browser, createBrowser, ageSession } = await startOidcSite(google, { ...OFFLINE, ...fields });
+    const [other, copy] = [createBrowser(), createBrowser()];
+    await browser.visit(HOME);
+    await other.visit(HOME);
+    for (const [name, value] of browser.cookies()) copy.cookies().set(name, value);
+    expect((await browser.fetch(`${HOME}oauth2/logout`)).status).toBe(200);
+    ageSession(HOUR_MS);
+    expect([(await copy.fetch(HOME)).status, (await other.fetch(HOME)).status]).toEqual([401, status]);
+  });
+});
+
+test('does not revoke the refresh token with revokeAtLogout: false', async () => {
+  const { browser } = await startOidcSite(provider, { refresh: 'token', revokeAtLogout: false });
+  await browser.visit(HOME);
+  await browser.fetch(`${HOME}oauth2/logout`);
+  expect([provider.issued.length, provider.revoked]).toEqual([1, []]);
 });

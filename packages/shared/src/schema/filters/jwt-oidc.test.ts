@@ -4,9 +4,11 @@ import { checkShape, ErrorCollector } from '../language/check.ts';
 import type { RelationContext } from '../language/relation-context.ts';
 import { checkFilters } from './relations.ts';
 import { type FilterConfig, FilterSchema } from './index.ts';
+import { addedLogins, findUndecidedLogins } from './undecided-logins.ts';
 
 const JWT = { type: 'jwt', jwksUrl: 'https://id.example.com/keys', issuer: 'id', audiences: ['api'] };
 const OIDC = { type: 'oidc', issuer: 'https://id.example.com', clientId: 'app', sessionSecret: 'session' };
+const STAFF = [{ claim: 'groups', values: ['staff'] }];
 
 function check(filter: object, match: RelationContext['match'] = {}) {
   const [errors, warnings] = [new ErrorCollector(), new ErrorCollector()];
@@ -42,6 +44,9 @@ test.each([
   [JWT, { claimHeaders: { Content_Length: 'sub' } }, 'cannot be changed'],
   [JWT, { claimHeaders: { Host: 'sub' } }, 'cannot be set from a claim'],
   [JWT, { claimHeaders: { 'X-User': 'sub', x_user: 'email' } }, 'another spelling'],
+  [JWT, { anyIssuer: true }, 'contradicts issuer'],
+  [JWT, { anyAudience: true }, 'contradicts audiences'],
+  [OIDC, { anyUser: true, requiredClaims: STAFF }, 'contradicts requiredClaims'],
   [OIDC, { issuer: 'http://id.example.com' }, 'not encrypted'],
   [OIDC, { issuer: 'https://id.example.com/.well-known/openid-configuration' }, 'the issuer itself'],
   [OIDC, { callbackPath: 'https://app.example.com/callback' }, 'must be a path'],
@@ -55,8 +60,39 @@ test.each([
   expect(check({ ...filter, ...fields }).errors).toEqual([expect.stringContaining(message)]);
 });
 
-test('warns if public keys are trusted for any audience', () => {
-  expect(check({ ...JWT, audiences: [] }).warnings).toEqual([expect.stringContaining('set issuer and audiences')]);
+test.each([
+  [JWT, []],
+  [{ ...JWT, issuer: null }, ['add "issuer: URL", or "anyIssuer: true"']],
+  [{ ...JWT, issuer: null, anyIssuer: true }, []],
+  [{ ...JWT, audiences: [], anyIssuer: true }, ['add "audiences: [NAME]", or "anyAudience: true"']],
+  [{ ...JWT, audiences: [], anyAudience: true }, []],
+  [{ type: 'jwt', jwksUrl: JWT.jwksUrl }, ['add "issuer: URL" and "audiences: [NAME]"']],
+  [{ type: 'jwt', keySecret: 'keys' }, []],
+  [OIDC, ['"anyUser: true"']],
+  [{ ...OIDC, requiredClaims: [], anyUser: false }, ['"anyUser: true"']],
+  [{ ...OIDC, sessionSecret: 'a.name.of.kubernetes' }, ['"anyUser: true"']],
+  [{ ...OIDC, anyUser: true }, []],
+  [{ ...OIDC, requiredClaims: STAFF }, []],
+])('names the decision that %j lacks', (filter, texts) => {
+  const messages = findUndecidedLogins({ filters: [filter] }).map(({ message }) => message);
+  expect(messages).toEqual(texts.map((text) => expect.stringContaining(text)));
+});
+
+test('accepts a write exactly if it leaves no more copies of any undecided filter, for all pairs of small documents', () => {
+  const [open, edited] = [OIDC, { ...OIDC, clientId: 'other' }];
+  const choices = [{ ...OIDC, anyUser: true }, open, edited];
+  const lists = choices.flatMap((a) => choices.flatMap((b) => choices.map((c) => [a, b, c])));
+  const documentOf = ([a, b, c]: object[]) => ({
+    listeners: [{ filters: [a], routes: [{ filters: [b] }] }, { routes: [{}, { filters: [c] }] }],
+  });
+  const count = (list: object[], filter: object) => list.filter((item) => item === filter).length;
+  for (const before of lists) {
+    const stored = findUndecidedLogins(documentOf(before.map((filter) => ({ userInfo: true, ...filter }))));
+    for (const after of lists) {
+      const grows = [open, edited].some((filter) => count(after, filter) > count(before, filter));
+      expect(addedLogins(documentOf(after), () => stored).length > 0, JSON.stringify([before, after])).toBe(grows);
+    }
+  }
 });
 
 test('warns if the callback or logout path cannot reach the filter', () => {

@@ -1,6 +1,6 @@
 /** Schema of the `jwt` filter. */
 import Type from 'typebox';
-import { id, oneOf, orNull, token, withDefault } from '../language/build.ts';
+import { id, oneOf, orNull, sparse, token, withDefault } from '../language/build.ts';
 import { text } from '../language/fields.ts';
 import { CONDITION_ITEMS_MAX_COUNT } from '../limits.ts';
 import { defineFilter, filterSchema } from './define.ts';
@@ -26,14 +26,16 @@ export const jwt = defineFilter({
   schema: filterSchema('jwt', 'Requires a valid JSON Web Token.', {
     jwksUrl: orNull(text('The URL of the JSON Web Key Set. Set either this or `keySecret`.')),
     keySecret: orNull(id('The secret with the keys: a JSON Web Key Set, PEM public keys, or an HMAC key.')),
-    issuer: orNull(text('The required value of the `iss` claim. If null, it is not checked.')),
+    issuer: orNull(text('The required value of the `iss` claim. `jwksUrl` needs this or `anyIssuer`.')),
+    anyIssuer: sparse(12, Type.Boolean({ description: 'Confirms that tokens of any issuer are accepted.' })),
     audiences: withDefault(
       Type.Array(text('An audience.'), {
         maxItems: CONDITION_ITEMS_MAX_COUNT,
-        description: 'The `aud` claim must contain one of these values. If empty, it is not checked.',
+        description: 'The `aud` claim must contain one of these values. `jwksUrl` needs these or `anyAudience`.',
       }),
       [],
     ),
+    anyAudience: sparse(12, Type.Boolean({ description: 'Confirms that tokens for any application are accepted.' })),
     algorithms: withDefault(
       Type.Array(oneOf(ALGORITHMS, 'A signature algorithm.'), {
         minItems: 1,
@@ -56,8 +58,13 @@ export const jwt = defineFilter({
     ...CLAIM_FIELDS,
   }),
   secrets: ['keySecret'],
-  check({ jwksUrl, keySecret, algorithms, issuer, audiences, claimHeaders, allowHttp }, path, { errors, warnings }) {
+  check(config, path, { errors }) {
+    const { jwksUrl, keySecret, algorithms, claimHeaders, allowHttp } = config;
     if ((jwksUrl === null) === (keySecret === null)) errors.add(path, 'needs exactly one of jwksUrl and keySecret');
+    if (config.anyIssuer === true && config.issuer !== null)
+      errors.add(`${path}.anyIssuer`, 'contradicts issuer; remove one of them');
+    if (config.anyAudience === true && config.audiences.length > 0)
+      errors.add(`${path}.anyAudience`, 'contradicts audiences; remove one of them');
     checkClaimHeaders(claimHeaders, path, errors);
     const hmacCount = algorithms.filter((algorithm) => algorithm.startsWith('HS')).length;
     // A public key that is used as an HMAC key lets every client sign tokens (RFC 8725 §2.1).
@@ -66,7 +73,5 @@ export const jwt = defineFilter({
     if (jwksUrl === null) return;
     checkUrl(jwksUrl, `${path}.jwksUrl`, allowHttp, errors);
     if (hmacCount > 0) errors.add(`${path}.algorithms`, 'HMAC needs keySecret, because the keys at a URL are public');
-    if (issuer === null || audiences.length === 0)
-      warnings.add(path, 'accepts tokens that were issued for other applications; set issuer and audiences');
   },
 });

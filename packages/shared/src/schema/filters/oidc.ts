@@ -79,7 +79,18 @@ export const oidc = defineFilter({
       Type.Boolean({ description: 'Sends the access token as `Authorization: Bearer`. It needs `refresh: token`.' }),
       false,
     ),
+    revokeAtLogout: sparse(
+      12,
+      Type.Boolean({
+        description:
+          'Whether a logout revokes the refresh token. If unset, it does if the provider has an `end_session_endpoint`.',
+      }),
+    ),
     ...CLAIM_FIELDS,
+    anyUser: sparse(
+      12,
+      Type.Boolean({ description: 'Admits every user of the provider. Set either this or `requiredClaims`.' }),
+    ),
   }),
   secrets: ['clientSecret', 'sessionSecret'],
   check(config, path, context) {
@@ -89,6 +100,8 @@ export const oidc = defineFilter({
     if (issuer.includes('/.well-known/') || issuer.includes('?'))
       errors.add(`${path}.issuer`, 'must be the issuer itself, without /.well-known/ or a query');
     if (afterLogoutUrl !== null) checkUrl(afterLogoutUrl, `${path}.afterLogoutUrl`, true, errors);
+    if (config.anyUser === true && config.requiredClaims.length > 0)
+      errors.add(`${path}.anyUser`, 'contradicts requiredClaims; remove one of them');
     checkClaimHeaders(config.claimHeaders, path, errors);
     for (const field of ['callbackPath', 'logoutPath'] as const) {
       if (!PLAIN_PATH.test(config[field]))

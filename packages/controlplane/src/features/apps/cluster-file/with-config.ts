@@ -1,10 +1,17 @@
 /** Applies apps together with the rest of the configuration, which is valid only once they are placed in it. */
 import type { Config, ErrorDetail } from '@flotilla/shared';
 import { namesOf, servesHttp, siteOf } from '@flotilla/shared/apps';
-import { ConfigSchema, KEPT_KEY, NEWEST_LEVEL, validateConfig } from '@flotilla/shared/schema';
+import {
+  addedLogins,
+  ConfigSchema,
+  findUndecidedLogins,
+  KEPT_KEY,
+  NEWEST_LEVEL,
+  validateConfig,
+} from '@flotilla/shared/schema';
 import { omitDefaults } from '@flotilla/shared/yaml';
 import type { ReadonlyState } from '../../../state-machine/index.ts';
-import { ALL_KEPT, findContentErrors, invalidInput, withPaths } from '../../configuration/index.ts';
+import { ALL_KEPT, findContentErrors, invalidInput, refuseAddedLogins, withPaths } from '../../configuration/index.ts';
 import { keptValues, planDocument, readList, stateAfter } from '../../configuration/state/index.ts';
 import { refuseConflicts } from '../planning/batch.ts';
 import { keepApps, originalPaths } from './keep-apps.ts';
@@ -50,6 +57,7 @@ export function proposeWithConfig(
   );
   const own = shape(config);
   refuseConflicts(misplacedRoutes(own, hosts));
+  refuseAddedLogins(state, addedClusterLogins(state, own).map(inConfig));
   const newHosts = [...hosts.keys()].filter((host) => !state.appClaims.has(keyOf('host', host)));
   const references = wishes.flatMap((wish) => wish.references);
   const kept = inConfigPaths(() => keepApps(state, config, { hosts: newHosts, references }));
@@ -86,6 +94,19 @@ export function proposeWithConfig(
     kept: [...proposal.kept, ...kept.kept.filter((path) => !names.has(path) && !removed.has(path))],
     locate: locator(proposal.targets, itemsOfDocument(document), (detail) => inConfig(original(detail))),
   };
+}
+
+/** The routes of apps are left out on both sides, because the files of apps are compared separately. */
+function addedClusterLogins(state: ReadonlyState, config: Config): ErrorDetail[] {
+  const withoutApps = (listeners: Config['listeners']) => ({
+    listeners: listeners.map(({ filters, routes }) => ({
+      filters,
+      routes: routes.map((route) => (state.appClaims.has(keyOf('host', siteOf(route))) ? null : route)),
+    })),
+  });
+  return addedLogins(withoutApps(config.listeners), () =>
+    findUndecidedLogins(withoutApps(readList(state, 'listeners'))),
+  );
 }
 
 function misplacedRoutes({ listeners }: Config, apps: ReadonlyMap<string, string>): ErrorDetail[] {

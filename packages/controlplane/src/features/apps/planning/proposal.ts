@@ -1,6 +1,7 @@
 /** Computes a change of apps from the state: the content of its command, and what the response reports. */
 import { type AppOutcome, type ErrorDetail, isSame, rewordMessage } from '@flotilla/shared';
 import type { ReadonlyState } from '../../../state-machine/index.ts';
+import { refuseAddedLogins } from '../../configuration/index.ts';
 import { changedNames, type Delta } from '../../configuration/state/index.ts';
 import { findPoolReturns, findShiftBack } from '../../deployments/index.ts';
 import { isDefaultPool } from '../../providers/state/index.ts';
@@ -9,6 +10,7 @@ import { buildDelta } from './build-delta.ts';
 import { urlOf } from '../resources/client-ports.ts';
 import { joinPath, within } from '../input/file-paths.ts';
 import { findLeftovers, previewDelta } from './leftovers.ts';
+import { addedLoginsOfApp } from './logins.ts';
 import type { MaintenanceFilter } from '../resources/maintenance.ts';
 import { mistakesOf } from '../input/mistakes.ts';
 import { invalidApps, parseApp } from '../input/parse.ts';
@@ -54,6 +56,10 @@ export function proposeApps(state: ReadonlyState, wishes: readonly Wish[], optio
       repeated.map(({ prefix }) => ({ path: joinPath(prefix, 'app'), message: 'this app is given twice' })),
     );
   refuseConflicts(wishes.flatMap(({ app, prefix }) => hostConflicts(batch, app).map(within(prefix))));
+  refuseAddedLogins(
+    state,
+    wishes.flatMap((wish) => addedLoginsOfApp(batch, wish)),
+  );
   const targets = wishes.map((wish) => planApp(batch, wish));
   const ownerOf = checkNames(batch, wishes, targets);
   const proposal = proposalOf(state, batch.routes, targets, options);

@@ -32,6 +32,11 @@ export interface Expansion extends Resources {
 export const appOf = ({ app }: VersionContent): App => JSON.parse(app) as App;
 export const expansionOf = ({ expansion }: VersionContent): Expansion => JSON.parse(expansion) as Expansion;
 
+export function fileOfApp(state: ReadonlyState, name: string): App | undefined {
+  const row = liveApp(state, name);
+  return row && appOf(currentVersion(row));
+}
+
 const interimsByRow = new WeakMap<AppRow, readonly string[]>();
 
 /** Returns the keys of the certificates that an app has only until their successors are issued. */

@@ -64,13 +64,13 @@ const LISTS: Readonly<Record<string, string>> = {
   'filter headers': `${FILTER} request response`,
   'filter jwt':
     `${FILTER} jwksUrl keySecret issuer audiences algorithms clockToleranceMs requireExpiry cookie forwardToken ` +
-    'requiredClaims claimHeaders allowHttp',
+    'anyIssuer anyAudience requiredClaims claimHeaders allowHttp',
   'filter maintenance': `${FILTER} enabled retryAfterMs contentType body`,
   'filter mirror': `${FILTER} pool ratio host path includeBody maxBodyBytes maxPending timeoutMs`,
   'filter oidc':
     `${FILTER} issuer clientId clientSecret clientAuth sessionSecret tenant scopes authorizationParameters userInfo ` +
     'callbackPath logoutPath afterLogoutUrl sessionLifetimeMs refresh refreshAfterMs forwardAccessToken requiredClaims ' +
-    'claimHeaders allowHttp',
+    'anyUser revokeAtLogout claimHeaders allowHttp',
   'filter rate-limit': `${FILTER} requests perMs burst key ipv4PrefixBits ipv6PrefixBits name mode headers`,
   'filter rewrite-response': `${FILTER} location cookiePath cookieDomain cookieFlags`,
   requiredClaims: 'claim values',

@@ -23,6 +23,7 @@ function concerns(problem: Problem, app: AppSummary, certificates: readonly stri
   const { code, subject } = problem;
   if (HOST_CODES.includes(code)) return app.hosts.some(({ host }) => host === subject);
   if (code.startsWith('certificate-')) return certificates.includes(subject);
+  if (code === 'login-unrestricted') return subject === `app/${app.name}`;
   if (code === 'listener-failing') return subject === app.listener;
   return [...app.pools, ...(app.routedPools ?? [])].includes(poolOf(problem) ?? '');
 }
