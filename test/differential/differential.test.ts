@@ -39,7 +39,7 @@ function expectedEvents(client: number, backend: number): string[] {
     ...'upstream-invalid-response /edited added=1 local https://c.example 203.0.113.9 application/grpc'.split(' '),
     'tunnel data',
     ...(client === 1
-      ? ['obs-fold', 'bare-lf', 'bad-trailer', ': 1.0 ', 'HTTP/1.1 103', 'HTTP/1.1 304', '<last chunk>']
+      ? ['obs-fold', 'bare-lf', 'bad-trailer', ': 1.0 ', 'HTTP/1.1 102', 'HTTP/1.1 304', '<last chunk>']
       : [
           'bad-pseudo-field',
           'connection-field-in-http2',

@@ -33,6 +33,10 @@ const FIXES: readonly Fix[] = [
     receiver: 'backend',
     hides: /(?<=\nx-real-ip: )(?!(203\.0\.113\.\d|127\.0\.0\.1|2001:db8::1)\r).*/gi,
   },
+  // Not even a trusted proxy can send X-Forwarded-Client-Cert.
+  { applies: (_, { isTrusted }) => isTrusted, receiver: 'backend', hides: /^x-forwarded-client-cert:.*\r\n/gim },
+  // Only HTTP/2 clients get Early Hints.
+  { applies: (_, { client }) => client === 1, receiver: 'client', hides: /HTTP\/1\.1 103[^]*?\r\n\r\n/g },
   // A value from a template is sent without surrounding white space, which receivers ignore.
   { applies: (_, { client }) => client === 1, receiver: 'client', hides: /(?<=^X-Local:.*) +(?=\r)/gm },
   // A route's `headers.response` applies to interim responses and upgrades too.

@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { freePorts } from '@flotilla/shared/testing';
 import { Cluster } from '../harness/cluster.ts';
+import { REPOSITORY } from '../harness/process.ts';
 import { SeededRandom } from '../harness/random.ts';
 import type { Case, Version } from './cases.ts';
 import type { ReleasedHpack } from './hpack.ts';
@@ -119,6 +120,8 @@ export class ProxyUnderTest {
       port,
       protocol: 'http',
       trustedProxies: at < 2 ? [] : [`${HOST}/32`],
+      // Release 0.4.0 forwards these headers, and does not have the field.
+      ...(code === REPOSITORY && { dropUnderscoreHeaders: false }),
       routes: routes(pools[at % 2]!.name),
     }));
     this.#cluster = await Cluster.prepare({

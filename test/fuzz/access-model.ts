@@ -102,6 +102,7 @@ export function randomRules(random: SeededRandom, pathConditions = PATH_CONDITIO
   const mirrorMount = { from: '', to: random.pick(['', '/shadow']) };
   const mirror: Filter = { type: 'mirror', pool: 'mirror', ...(mirrorMount.to !== '' && { path: '/shadow%{path}' }) };
   const listener: Partial<ListenerInput> = {
+    dropUnderscoreHeaders: false,
     filters: [...shared.map(({ config }) => config), ...(random.chance(0.3) ? [mirror] : [])],
     routes: routes.map(({ extra, match, own, responds }, at) => ({
       ...extra,

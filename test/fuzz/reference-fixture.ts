@@ -35,7 +35,7 @@ export class ReferenceFixture {
     await once(backend, 'listening');
     const backends = [backendSpec('b1', { port: (backend.address() as AddressInfo).port })];
     const snapshot = routingSnapshot({
-      listeners: [listenerSpec('web', listener)],
+      listeners: [listenerSpec('web', { dropUnderscoreHeaders: false, ...listener })],
       pools: [poolSpec('app', { backends })],
     });
     const fixture: ReferenceFixture = new ReferenceFixture(backend, await new InProcessProxy(snapshot).listen());

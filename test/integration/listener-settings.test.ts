@@ -40,10 +40,10 @@ test('serves the HTTPS requests of a trusted proxy with HSTS, and redirects its 
   expect([status, headers[HSTS]]).toEqual([302, undefined]);
 });
 
-test('refuses a request that claims HTTPS unless a trusted proxy sends it', async () => {
+test('redirects a request that claims HTTPS unless a trusted proxy sends it', async () => {
   const { outcome } = await serveBehind('10.0.0.0/8');
-  expect(await outcome('/', VIA_CDN)).toBe(403);
-  expect(await outcome('/', { headers: { ...VIA_CDN.headers, 'x-forwarded-scheme': 'https' } })).toBe(403);
+  expect(await outcome('/', VIA_CDN)).toBe(302);
+  expect(await outcome('/', { headers: { ...VIA_CDN.headers, 'x-forwarded-scheme': 'https' } })).toBe(302);
 });
 
 test.each(['X-Forwarded-Proto', 'x-forwarded-proto'])(
@@ -77,7 +77,7 @@ test('takes the client from a PROXY header, logs its requests, and limits its he
     proxyProtocol: { accept: true, trusted: ['127.0.0.0/8'] },
     accessLog: { sampleRatio: 1 },
     maxHeaderBytes: 65_536,
-    dropUnderscoreHeaders: true,
+    dropUnderscoreHeaders: false,
   };
   const parametersRef = { group: 'flotilla.dev', kind: 'ListenerSettings', name: 'own' };
   const config = translate(
@@ -101,8 +101,8 @@ test('takes the client from a PROXY header, logs its requests, and limits its he
     socket.write(`GET / HTTP/1.1\r\nHost: a.test\r\nConnection: close\r\n${field}\r\n\r\n`);
     return text(socket);
   };
-  expect(await send(`X_Long: ${'x'.repeat(50_000)}`)).toMatch(/^HTTP\/1.1 200/);
+  expect(await send(`X_Short: 1\r\nConnection: x-long\r\nX-Long: ${'x'.repeat(50_000)}`)).toMatch(/^HTTP\/1.1 200/);
   expect(await send(`X-Long: ${'x'.repeat(66_000)}`)).toMatch(/^HTTP\/1.1 431/);
-  expect(app.seen.map(({ headers }) => [headers['x-real-ip'], headers['x_long']])).toEqual([['10.7.0.1', undefined]]);
+  expect(app.seen.map(({ headers }) => [headers['x-real-ip'], headers['x_short']])).toEqual([['10.7.0.1', '1']]);
   await expect.poll(() => JSON.stringify(log), { timeout: 10_000 }).toContain('10.7.0.1');
 });

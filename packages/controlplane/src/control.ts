@@ -29,6 +29,7 @@ import { createNodeServices } from './node/node-context.ts';
 import { whenAddressExists } from './node/when-address-exists.ts';
 import type { ControlHandle, ControlLinks, ControlSettings, Credentials } from './ports.ts';
 import { Publisher } from './publish/publisher.ts';
+import { underscoreHeaderLog } from './publish/underscore-header-log.ts';
 import { NodeIdentity } from './rpc/node-identity.ts';
 import { certificateWarnings, CredentialStore } from './secrets/credential-store.ts';
 import { type Sealing, sealingOf } from './secrets/seal-draft.ts';
@@ -82,6 +83,7 @@ class Control implements ControlHandle {
         if (!report.bound) log.error({ threadId, ...report }, 'cannot open the port of a listener');
         this.#member?.tasks.run();
       },
+      onUnderscoreHeader: underscoreHeaderLog(log),
       onPropagated: (seconds) => this.#metrics.propagated(seconds),
     });
     this.#boot = new Boot(settings, {

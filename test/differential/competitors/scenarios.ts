@@ -76,7 +76,8 @@ const SCRIPTS = {
     steps: (random) => [...REQUEST, ...interleave(random, RESPOND, ['client close'])],
   },
   'early hints': {
-    suits: withoutHttp10,
+    // Flotilla withholds them from HTTP/1.1 clients, as nginx does by default.
+    suits: (client, backend) => client === '2' && withoutHttp10(client, backend),
     steps: () => [...REQUEST, 'backend gets head', 'backend 103', 'client gets 103', ...RESPOND],
   },
   '100-continue': {

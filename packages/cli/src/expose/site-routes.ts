@@ -2,7 +2,7 @@
  * Puts the expanded routes of a site on its listeners. Unlike an app, `expose` changes only the ports that it is given, and
  * leaves routes alone that already do what it wants.
  */
-import { hidesRoute, isProtected, missingFilters, refusesAll } from '@flotilla/shared';
+import { dropsUnderscoreHeaders, hidesRoute, isProtected, missingFilters, refusesAll } from '@flotilla/shared';
 import {
   DEFAULT_PORTS,
   type Document,
@@ -119,7 +119,8 @@ function divertingRoutes(listener: Listener, host: string, pool: string): string
 }
 
 export function differentSettings(from: Listener, to: Listener): string[] {
-  const valueOf = (listener: Listener, field: (typeof LOCAL_SETTINGS)[number]): string => String(listener[field] || '');
+  const valueOf = (listener: Listener, field: (typeof LOCAL_SETTINGS)[number]): string =>
+    String(field === 'dropUnderscoreHeaders' ? dropsUnderscoreHeaders(listener) : listener[field] || '');
   return LOCAL_SETTINGS.filter((field) => valueOf(from, field) !== valueOf(to, field)).map(
     (field) => `listener ${to.name}, which serves the site, has another ${field} than ${from.name}`,
   );

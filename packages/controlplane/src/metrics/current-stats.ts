@@ -21,6 +21,7 @@ export function currentStats(stats: ProxyStats, { listeners, pools, backends }: 
     retries: stats.retries.filter(([pool]) => hasPool(pool)),
     errors: stats.errors.filter(hasListener),
     drops: stats.drops?.filter(hasListener) ?? [],
+    underscoreHeaders: stats.underscoreHeaders?.filter(hasListener) ?? [],
     bytes: stats.bytes.filter(hasListener),
     filters: stats.filters?.filter(hasListener) ?? [],
   };

@@ -51,6 +51,7 @@ export function trafficFamilies(stats: readonly ProxyStats[]): Family[] {
   const retries = new Sums();
   const errors = new Sums();
   const drops = new Sums();
+  const underscoreHeaders = new Sums();
   const bytes = new Sums();
   const filters = new Sums();
   for (const thread of stats) {
@@ -62,6 +63,7 @@ export function trafficFamilies(stats: readonly ProxyStats[]): Family[] {
     }
     for (const [listener, open] of thread.connections) connections.add({ listener }, open);
     for (const [listener, reason, count] of thread.drops ?? []) drops.add({ listener, reason }, count);
+    for (const [listener, count] of thread.underscoreHeaders ?? []) underscoreHeaders.add({ listener }, count);
     for (const [pool, reason, count] of thread.retries) retries.add({ pool, reason }, count);
     for (const [listener, reason, count] of thread.errors) errors.add({ listener, reason }, count);
     for (const [listener, direction, count] of thread.bytes) bytes.add({ listener, direction }, count);
@@ -84,6 +86,11 @@ export function trafficFamilies(stats: readonly ProxyStats[]): Family[] {
       'Requests and connections that Flotilla rejected or that failed, by reason.',
     ),
     drops.family('flotilla_udp_dropped_total', 'counter', 'Datagrams that UDP listeners dropped, by reason.'),
+    underscoreHeaders.family(
+      'flotilla_underscore_headers_dropped_total',
+      'counter',
+      'Request headers that were dropped for their names.',
+    ),
     bytes.family('flotilla_traffic_bytes_total', 'counter', 'Bytes from (in) and to (out) clients.'),
     filters.family('flotilla_filter_events_total', 'counter', 'Requests that filters handled, and their outcomes.'),
     ...gauges(stats),

@@ -1,10 +1,13 @@
 /** Tests when the feed publishes snapshots and deltas, and that it always publishes the latest state. */
-import { waitFor } from '@flotilla/shared/testing';
+import type { RoutingSnapshot } from '@flotilla/shared';
+import { freshSeed, waitFor } from '@flotilla/shared/testing';
 import { afterEach, expect, it } from 'vitest';
 import { valueId } from '../features/credentials/state/sealed-values.ts';
+import { SeededRandom } from '../features/steering/testing/lease-world.ts';
 import { CertificateOpener } from '../secrets/certificate-opener.ts';
 import { Keyring } from '../secrets/keyring.ts';
 import { SecretOpener } from '../secrets/secret-opener.ts';
+import { compileRouting } from '../state-machine/index.ts';
 import { sampleDocument, TestLog } from '../state-machine/testing/log.ts';
 import { TestProxyThread } from '../testing/proxy-thread.ts';
 import { Feed } from './feed.ts';
@@ -130,4 +133,40 @@ it('publishes provided routes and secrets although the revision stays the same',
   await waitFor('the route', () => proxy.snapshot?.listeners[0]?.routes.length === 2);
   expect(await publisher.whenActive(revision, 45_000)).toBe(true);
   expect([proxy.snapshot?.secrets, publisher.activeRevision]).toEqual([{ shop: 'text' }, revision]);
+});
+
+it('publishes a pool again if another route or pool changes its identity headers', async () => {
+  const { log, publisher, feed, thread } = createFixture();
+  const random = new SeededRandom(freshSeed(1));
+  const names = ['a', 'b', 'c', 'd'];
+  const poolNamed = (name: string) => ({
+    name,
+    backends: [{ id: 'b1', address: `10.0.0.${random.integer(1, 4)}:80` }],
+  });
+  const login = () => ({
+    type: 'forward-auth',
+    pool: 'a',
+    path: '/',
+    copyHeaders: [random.pick(['X-User', 'X-Role'])],
+  });
+  const listenerOn = (port: number) => ({
+    name: `web${port}`,
+    port,
+    protocol: 'http',
+    routes: [{ pool: random.pick(names), ...(random.integer(0, 2) > 0 && { filters: [login()] }) }],
+  });
+  const [listeners, pools] = [[8080, 8081].map(listenerOn), names.map(poolNamed)];
+  const headersOf = (snapshot: RoutingSnapshot | null) =>
+    Object.fromEntries(snapshot?.pools.map(({ name, identityHeaders }) => [name, identityHeaders]) ?? []);
+  log.join('n1');
+  feed.open();
+  const proxy = thread(1);
+  for (let step = 0; step < 60; step++) {
+    const at = random.pick([0, 1]);
+    if (random.pick([true, false])) listeners[at] = listenerOn(8080 + at);
+    else pools[at] = poolNamed(names[at]!);
+    expect(log.run({ type: 'config.replace', document: { listeners, pools } })).toMatchObject({ ok: true });
+    await publisher.whenActive(log.state.meta.revision, 5_000);
+    expect(headersOf(proxy.snapshot), `step ${step}`).toEqual(headersOf(compileRouting(log.state)));
+  }
 });

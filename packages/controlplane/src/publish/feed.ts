@@ -26,6 +26,7 @@ import {
   callHooks,
   type Changes,
   compileRouting,
+  IdentityHeaders,
   type ReadonlyState,
 } from '../state-machine/index.ts';
 import type { Publisher, Withheld } from './publisher.ts';
@@ -57,6 +58,8 @@ export class Feed {
   #arePartsDue = false;
   readonly #backends = new Map<string, BackendKey>();
   #cached: RoutingSnapshot | null = null;
+  /** As of the last published snapshot. */
+  #identities: IdentityHeaders | undefined;
   #accepts = true;
   #publishedIndex = 0;
 
@@ -124,9 +127,9 @@ export class Feed {
    * Builds a snapshot for the proxy threads and decrypts its private keys and secrets, which the state holds only in
    * encrypted form.
    */
-  #compile(only?: Changes['items']): RoutingSnapshot {
+  #compile(only?: Changes['items'], identities?: IdentityHeaders): RoutingSnapshot {
     const state = this.#options.state();
-    const snapshot = compileRouting(state, only);
+    const snapshot = compileRouting(state, only, identities);
     // A certificate that is not issued yet stays empty.
     const stored = snapshot.certificates.map((entry) => ({ ...entry, ...servedCertificate(state, entry.name) }));
     const certificates = this.#options.opener.open(stored, only?.certificates);
@@ -204,13 +207,23 @@ export class Feed {
     // Include pending backend changes in the snapshot, because a delta with the same index would be ignored.
     if (due !== 'all') for (const { pool } of this.#backends.values()) due.pools.add(pool);
     this.#backends.clear();
-    const snapshot = this.#compile(due === 'all' ? undefined : due);
+    this.#updateIdentities(due);
+    const snapshot = this.#compile(due === 'all' ? undefined : due, this.#identities);
     this.#arePartsDue = false;
     const removed = due === 'all' ? undefined : missingFrom(snapshot, due);
     this.#publishedIndex = snapshot.index;
     this.#clockOffsetMs = snapshot.logTimeMs - performance.now();
     this.#options.publisher.publishSnapshot(this.#withoutWithheld(snapshot), removed);
     this.#options.onSnapshot(snapshot, removed);
+  }
+
+  /** Adds the pools to `due` whose identity headers have changed with a route, or with the backends of another pool. */
+  #updateIdentities(due: 'all' | Record<ListName, Set<string>>): void {
+    const [state, previous] = [this.#options.state(), this.#identities];
+    if (due !== 'all' && previous?.dependsOn(due) === false) return;
+    this.#identities = new IdentityHeaders(state);
+    if (due === 'all' || previous === undefined) return;
+    for (const pool of this.#identities.poolsChangedSince(previous, state)) due.pools.add(pool);
   }
 
   #publishDelta(): void {

@@ -19,6 +19,8 @@ export interface PublisherEvents {
   /** A request, a stream or a retried attempt has failed. */
   readonly onFailure?: (line: AccessRecord) => void;
   readonly onFailedHandshake?: (handshake: FailedHandshake) => void;
+  /** A header was dropped for its name. Each thread reports a name once. */
+  readonly onUnderscoreHeader?: (listener: string, header: string) => void;
   readonly onArrival?: (arrival: Arrival) => void;
   /** Receives the busiest clients and paths of one proxy thread. `id` is that of the call to `collectBusiest`. */
   readonly onBusiest?: (id: number, report: BusiestReport) => void;

@@ -346,6 +346,9 @@ export class Publisher {
       case 'handshake-failed':
         for (const events of this.#subscribers) events.onFailedHandshake?.(message.handshake);
         break;
+      case 'underscore-header':
+        for (const events of this.#subscribers) events.onUnderscoreHeader?.(message.listener, message.header);
+        break;
       case 'arrival':
         for (const events of this.#subscribers) events.onArrival?.(message.arrival);
         break;

@@ -1,4 +1,5 @@
 /** The replicated state machine, as the other layers use it. What belongs to a feature is in that feature's entry. */
+export { IdentityHeaders } from './identity-headers.ts';
 export { backendDelta, compileListeners, compileRouting } from './routing.ts';
 export { FEATURE_LEVEL } from '../limits.ts';
 export type * from '../state/commands.ts';

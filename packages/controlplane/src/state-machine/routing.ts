@@ -36,11 +36,16 @@ import { isSettingOn } from '../state/feature-level.ts';
 import type { Changes } from '../state/result.ts';
 import type { PoolRow } from '../state/rows.ts';
 import { backendKey, type ReadonlyState } from '../state/state.ts';
+import { IdentityHeaders } from './identity-headers.ts';
 
 const AFFINITY_COOKIE = 'FLOTILLA';
 
 /** If `only` is given, the snapshot contains only those of the named items that still exist. */
-export function compileRouting(state: ReadonlyState, only?: Changes['items']): RoutingSnapshot {
+export function compileRouting(
+  state: ReadonlyState,
+  only?: Changes['items'],
+  identities = new IdentityHeaders(state),
+): RoutingSnapshot {
   const { index, revision, logTimeMs, affinityKey } = state.meta;
   const inOrder = <V>(list: ListName, get: (name: string) => V | undefined) =>
     (only === undefined ? servedNames(state, list) : [...only[list]]).flatMap((name) => get(name) ?? []);
@@ -51,7 +56,7 @@ export function compileRouting(state: ReadonlyState, only?: Changes['items']): R
     logTimeMs,
     listeners: compileListeners(state, listeners),
     virtualAddresses: virtualAddressesOf(state).map(virtualIp),
-    pools: inOrder('pools', (name) => state.pools.get(name)).map((row) => poolSpec(state, row)),
+    pools: inOrder('pools', (name) => state.pools.get(name)).map((row) => poolSpec(state, row, identities)),
     certificates: inOrder('certificates', (name) => readServedItem(state, 'certificates', name)),
     settings: { viaName: readSettings(state).viaName, affinityKey },
   };
@@ -100,10 +105,12 @@ function listenerSpec(row: StoredListener, virtual: readonly NamedAddress[]): Li
   return { ...listener, addresses, routes: row.routes.map(compiledRoute) };
 }
 
-function poolSpec(state: ReadonlyState, row: PoolRow): PoolSpec {
+function poolSpec(state: ReadonlyState, row: PoolRow, identities: IdentityHeaders): PoolSpec {
   const { discover, drainDeadlineMs: _leaderOnly, ...pool } = completePool(row, []);
+  const identityHeaders = identities.of(state, row.name);
   return {
     ...pool,
+    ...(identityHeaders.length > 0 && { identityHeaders }),
     adaptive: pool.adaptive ?? isSettingOn(state, 'adaptive'),
     upstream: { ...pool.upstream, tls: namedTls(state, row, discover) ?? pool.upstream.tls },
     hash: hashSource(pool.hash.on),

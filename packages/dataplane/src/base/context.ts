@@ -78,6 +78,8 @@ export interface DataplaneContext {
   combinedLog?(line: string): void;
   /** Reports the access log entry of a failure. The node retains recent ones. */
   reportFailure(access: AccessRecord): void;
+  /** Reports a header that was dropped for its name, for the node's log. */
+  reportUnderscoreHeader(listener: string, header: string): void;
   /** Reports a failed TLS handshake. `describe` is called only within a rate limit. */
   reportHandshake?(describe: () => FailedHandshake): void;
   /** Undefined while no address is watched. */

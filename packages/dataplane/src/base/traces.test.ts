@@ -21,8 +21,8 @@ test('reports and logs matching requests even if the access log is disabled', as
   ] as const)
     await rawRequest(port, get(fields, path));
   expect(proxy.traced.map(({ trace }) => trace)).toEqual(['path', 'client', 'named']);
-  expect(proxy.traced[0]?.line).toMatchObject({ target: '/shop/1?a=b', status: 200, headMs: expect.any(Number) });
-  expect(proxy.accessLines.map(({ target }) => target)).toEqual(['/shop/1?a=b', '/']);
+  expect(proxy.traced[0]?.line).toMatchObject({ target: '/shop/1', status: 200, headMs: expect.any(Number) });
+  expect(proxy.accessLines.map(({ target }) => target)).toEqual(['/shop/1', '/']);
 });
 
 test('matches malformed requests by client address', async () => {

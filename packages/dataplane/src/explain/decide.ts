@@ -8,7 +8,10 @@ import { servesContent } from '@flotilla/shared/schema';
 import { AccessList, CLIENT_DENIED } from '../base/access-list.ts';
 import { capturesOf, compileTarget } from '../filter/template.ts';
 import { foldName } from '../message/field-names.ts';
+import { forgedMask } from '../message/forged-fields.ts';
 import { hostName } from '../message/host.ts';
+import { idOfName } from '../message/known-fields.ts';
+import { isInMask } from '../message/select-fields.ts';
 import { canonicalAddress } from '../routing/address.ts';
 import { CompiledListener } from '../routing/compiled-listener.ts';
 import type { Conditions } from '../routing/conditions.ts';
@@ -72,9 +75,10 @@ export function decideRoute(
   access.update(spec);
   if (!access.admits(request.clientIp)) return CLIENT_DENIED;
   if (!readsRequests(listener, sni)) return followRoute([], listener.matchSni(sni), request);
-  const located = listener.locate(withoutIdentity(request, spec.filters ?? []));
+  const accepted = withoutForgedHeaders(request, listener);
+  const located = listener.locate(withoutIdentity(accepted, spec.filters ?? []));
   if (typeof located === 'string') return located;
-  return followRoute(spec.filters ?? [], located.route, { ...request, path: located.path });
+  return followRoute(spec.filters ?? [], located.route, { ...accepted, path: located.path });
 }
 
 /** Makes the checks between the selection of a route and its action. `shared` are the filters of the listener. */
@@ -91,6 +95,28 @@ export function followRoute(
     request,
     filters: scoped.map((filter) => ({ ...filter, applies: applies(filter.config, request, route?.match ?? null) })),
     rejectsRewrite: route !== null && rejectsRewrite(route.spec, route.match, request),
+  };
+}
+
+/** Shows the forwarding headers as the proxy does if `clientIp` is the address of its peer. */
+function withoutForgedHeaders(request: RouteQuery, listener: ListenerTable): RouteQuery {
+  const { clientIp, host } = request;
+  const isTrusted = listener.trustsProxy(clientIp);
+  const isForged = (name: string): boolean => isInMask(idOfName(name), forgedMask(isTrusted));
+  const generated: HeaderField[] = [
+    ['x-forwarded-for', clientIp],
+    ['x-forwarded-proto', listener.spec.protocol],
+    ['x-forwarded-host', host],
+    ['x-real-ip', clientIp],
+  ];
+  const own = isTrusted ? [] : generated.filter(([, value]) => value !== '');
+  return {
+    ...request,
+    header: (name) => (isForged(name) ? own.find(([other]) => other === name)?.[1] : request.header(name)),
+    headerLines: (name) => [
+      ...request.headerLines(name).filter(([sent]) => !isForged(sent)),
+      ...own.filter(([other]) => other === foldName(name)),
+    ],
   };
 }
 

@@ -22,7 +22,6 @@ import {
 import { explainAction } from '@flotilla/shared/schema';
 import { Affinity } from '../affinity/affinity.ts';
 import { ERROR } from '../message/errors.ts';
-import { isPlainName } from '../message/underscore-fields.ts';
 import type { BackendPool } from '../routing/backend-pool.ts';
 import { buildTable, type LiveTable } from '../routing/build-table.ts';
 import { hashKey } from '../routing/hash-key.ts';
@@ -52,8 +51,7 @@ export function explain(snapshot: RoutingSnapshot, request: ExplainRequest): Rou
   if (listener === undefined) return null;
   const { host, method, clientIp, headers } = request;
   const [, path = '', query = ''] = /^([^?]*)\??(.*)/s.exec(request.path) ?? [];
-  const kept = listener.spec.dropUnderscoreHeaders === true ? headers.filter(({ name }) => isPlainName(name)) : headers;
-  const lines = kept.map(({ name, value }) => [name, value] as const);
+  const lines = headers.map(({ name, value }) => [name, value] as const);
   const input = routeQuery({ host, method, clientIp, path, query }, lines);
   const decision = decideRoute(listener, input, input.host);
   const { index, revision } = snapshot;

@@ -26,6 +26,11 @@ export class EditableHeaders implements HeaderEditor {
     return [...this.#current()];
   }
 
+  /** Like `entries`, without the original fields that `isOmitted` selects. Those that were added come last. */
+  entriesWithout(isOmitted: (name: string) => boolean): readonly HeaderField[] {
+    return this.#current().filter((field) => this.#added.includes(field) || !isOmitted(field[0]));
+  }
+
   get(name: string): string | undefined {
     const values = this.getAll(name);
     return values.length <= 1 ? values[0] : values.join(name.toLowerCase() === 'cookie' ? '; ' : ', ');

@@ -1,11 +1,15 @@
 /** The request as filters and templates see it. A filter may still hold it after the request has ended. */
-import type { FilterConfig, FilterRequest } from '@flotilla/shared';
+import type { FilterConfig, FilterRequest, HeaderField } from '@flotilla/shared';
 import type { TlsIdentity } from '../base/connection.ts';
+import { foldName } from '../message/field-names.ts';
 import type { Field } from '../message/field.ts';
 import type { RequestHead } from '../message/head.ts';
+import { idOfName } from '../message/known-fields.ts';
+import { isInMask } from '../message/select-fields.ts';
 import type { Conditions } from '../routing/conditions.ts';
 import { pathKeys } from '../routing/filter-condition.ts';
 import { normalizedPath } from '../routing/path-normalization.ts';
+import type { Pool } from '../routing/table.ts';
 import { EditableHeaders } from './headers.ts';
 import { capturesOf } from './template.ts';
 
@@ -15,6 +19,9 @@ export interface RequestInput extends Pick<FilterRequest, 'scheme' | 'clientIp' 
   readonly head: RequestHead;
   readonly connection: { readonly tls: TlsIdentity | null; endKeepAlive(): void };
   readonly fields: readonly Field[];
+  /** The IDs and the folded names of the client's headers that no server gets. */
+  readonly withheldMask: number;
+  readonly withheldNames: readonly string[];
   /** The conditions of the route, or null if no route matches. */
   readonly match: Conditions | null;
 }
@@ -41,11 +48,14 @@ export class RequestView implements FilterRequest {
   /** The conditions of the route, or null if no route matches. */
   readonly match: Conditions | null;
   readonly #rawPath: string;
+  readonly #withheldMask: number;
+  readonly #withheldNames: readonly string[];
   #captures: readonly string[] | null = null;
   #controller: AbortController | null = null;
   #hasEnded = false;
 
-  constructor({ head, connection, fields, match, scheme, clientIp, host, port, requestId }: RequestInput) {
+  constructor(input: RequestInput) {
+    const { head, connection, fields, match, scheme, clientIp, host, port, requestId } = input;
     this.method = head.method;
     this.scheme = scheme;
     this.clientIp = clientIp;
@@ -60,6 +70,16 @@ export class RequestView implements FilterRequest {
     this.connection = connection;
     this.match = match;
     this.#rawPath = head.path;
+    this.#withheldMask = input.withheldMask;
+    this.#withheldNames = input.withheldNames;
+  }
+
+  /** Returns the headers that may be passed on: those that filters have set, and those of the client that are not withheld. */
+  outgoingHeaders(pool?: Pool): readonly HeaderField[] {
+    const names = [...this.#withheldNames, ...(pool?.spec.identityHeaders ?? [])];
+    return this.headers.entriesWithout(
+      (name) => isInMask(idOfName(name), this.#withheldMask) || (names.length > 0 && names.includes(foldName(name))),
+    );
   }
 
   get captures(): readonly string[] {
@@ -97,5 +117,7 @@ const readNothing = (): Promise<null> => Promise.resolve(null);
 
 export function checkTarget(target: string): void {
   if (!ORIGIN_FORM.test(target))
-    throw new Error(`a request target must begin with "/" and be percent-encoded, is ${JSON.stringify(target)}`);
+    throw new Error(
+      `a request target must begin with "/" and be percent-encoded, is ${JSON.stringify(target.replace(/\?.*/s, '?…'))}`,
+    );
 }

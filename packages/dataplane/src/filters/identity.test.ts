@@ -111,7 +111,7 @@ async function start(fields: Partial<ListenerInput>) {
     const isKnown = secrets.users === ALL_SECRETS.users && [BASIC, `Bearer ${TOKEN}`].includes(authorization ?? '');
     response.writeHead(isKnown || url === '/open' ? 200 : 401, { 'X-User': 'ada', 'X-Second': 'ada' }).end();
   });
-  const listener = { routes: [{ pool: 'app' }], ...fields };
+  const listener = { routes: [{ pool: 'app' }], dropUnderscoreHeaders: false, ...fields };
   const pools = { app: app.port, auth: auth.port, copies: copies.port };
   const context = { pluginDir: fileURLToPath(new URL('../testing/plugins', import.meta.url)) };
   const proxy = await startConfiguredProxy(listener, { pools, secrets, context });

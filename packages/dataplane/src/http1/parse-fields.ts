@@ -5,10 +5,10 @@
  * was split into reads.
  */
 import { FIELDS_MAX_COUNT, HEAD_MAX_BYTES } from '../limits.ts';
-import { blankControls, BYTE_CLASS, COLON, CR, isBlank, LF, SP, TOKEN, VALUE } from '../message/bytes.ts';
+import { blankControls, BYTE_CLASS, COLON, CR, isBlank, LF, PLAIN_NAME, SP, TOKEN, VALUE } from '../message/bytes.ts';
 import { ERROR, type HttpError } from '../message/errors.ts';
 import { Field, fieldOf, NO_FIELDS } from '../message/field.ts';
-import { FIELD, fieldId } from '../message/known-fields.ts';
+import { idOfName, isOpaque, plainNameId } from '../message/known-fields.ts';
 import { headBytes as bytes, HeadInput } from './head-input.ts';
 
 const words = new DataView(bytes.buffer);
@@ -84,7 +84,9 @@ function unfold(input: HeadInput): void {
 function parseLine(input: HeadInput, end: number, lenient: boolean, bareLf: boolean): ParseResult {
   const start = input.position;
   let at = start;
-  while (at < end && ((BYTE_CLASS[bytes[at] as number] as number) & TOKEN) !== 0) at++;
+  while (at < end && ((BYTE_CLASS[bytes[at] as number] as number) & PLAIN_NAME) !== 0) at++;
+  const plainEnd = at;
+  if (bytes[at] !== COLON) while (at < end && ((BYTE_CLASS[bytes[at] as number] as number) & TOKEN) !== 0) at++;
   if (at >= end) return needMore(input, start);
   const nameEnd = at;
   if (bytes[at] !== COLON) {
@@ -94,13 +96,14 @@ function parseLine(input: HeadInput, end: number, lenient: boolean, bareLf: bool
   } else if (nameEnd === start) {
     return fail(input, ERROR.badHeaderName);
   }
+  const id = nameEnd === plainEnd ? plainNameId(bytes, start, nameEnd) : idOfName(input.raw.slice(start, nameEnd));
   const colon = at++;
   while (at < end && isBlank(bytes[at] as number)) at++;
   const valueStart = at;
   while (at + 4 <= end && isPlainWord(words.getInt32(at, true))) at += 4;
   while (at < end && ((BYTE_CLASS[bytes[at] as number] as number) & VALUE) !== 0) at++;
   const validEnd = at;
-  if (bytes[at] !== CR && lenient && fieldId(bytes, start, nameEnd) === FIELD.other) at = skipControls(at, end);
+  if (bytes[at] !== CR && lenient && isOpaque(id)) at = skipControls(at, end);
   if (at >= end) return needMore(input, start);
   const stop = bytes[at];
   const isBare = stop === LF && bareLf;
@@ -121,8 +124,7 @@ function parseLine(input: HeadInput, end: number, lenient: boolean, bareLf: bool
     valueEnd === at &&
     validEnd === at &&
     bytes[colon + 1] === SP;
-  if (isPlain && !input.isReplaced)
-    fields.push(new Field(fieldId(bytes, start, nameEnd), input.raw, start, colon, lineEnd));
+  if (isPlain && !input.isReplaced) fields.push(new Field(id, input.raw, start, colon, lineEnd));
   else
     fields.push(
       fieldOf(bytes.toString('latin1', start, nameEnd), blankControls(bytes.toString('latin1', valueStart, valueEnd))),

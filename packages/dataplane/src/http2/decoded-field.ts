@@ -7,7 +7,7 @@ import { blankControls, BYTE_CLASS, TOKEN, VALUE } from '../message/bytes.ts';
 import { ERROR, type HttpError } from '../message/errors.ts';
 import { trimBlanks } from '../message/field-lists.ts';
 import { type Field, FieldName, HOST_NAME, retained } from '../message/field.ts';
-import { FIELD } from '../message/known-fields.ts';
+import { FIELD, isOpaque } from '../message/known-fields.ts';
 import { H2_ERROR } from './errors.ts';
 import { ENTRY_OVERHEAD_BYTES } from './hpack-table.ts';
 
@@ -117,7 +117,7 @@ function repaired(decoded: DecodedField): DecodedField {
     field: { id },
   } = decoded;
   if (id === FIELD.host || id === FIELD.contentLength) return decoded;
-  const printable = id === FIELD.other ? blankControls(decoded.value) : decoded.value;
+  const printable = isOpaque(id) ? blankControls(decoded.value) : decoded.value;
   const value = trimBlanks(printable);
   const classes = classesOf(Buffer.from(value, 'latin1'), 0, value.length);
   if (errorOf(kind, value, classes) !== null) return decoded;

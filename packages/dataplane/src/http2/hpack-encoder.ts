@@ -3,7 +3,7 @@
  * every message are not, and credentials are marked as never indexed.
  */
 import { type Field, retained, sectionBytes } from '../message/field.ts';
-import { FIELD, idOfName } from '../message/known-fields.ts';
+import { idOfName, isOpaque } from '../message/known-fields.ts';
 import { copyBytes } from '../message/copy-bytes.ts';
 import { writeLatin1 } from '../wire/latin1.ts';
 import { DynamicTable, ENTRY_OVERHEAD_BYTES, STATIC_COUNT, STATIC_NAMES, STATIC_VALUES } from './hpack-table.ts';
@@ -65,7 +65,7 @@ const KEY_BY_ID = new Int32Array(32);
 const NAME_BY_ID = new Array<Buffer | null>(32).fill(null);
 for (const { name, key } of KNOWN_NAMES) {
   const id = idOfName(name);
-  if ((key & NOT_INDEXED) === 0 || id === FIELD.other) continue;
+  if ((key & NOT_INDEXED) === 0 || isOpaque(id)) continue;
   KEY_BY_ID[id] = key;
   NAME_BY_ID[id] = Buffer.from([name.length, ...Buffer.from(name)]);
 }

@@ -20,6 +20,8 @@ export const VALUE = 2;
 export const TARGET = 4;
 export const DIGIT = 8;
 export const HOST = 16;
+/** The characters of a header name that no server confuses with another name or with a CGI variable. */
+export const PLAIN_NAME = 32;
 
 /** Class bits, indexed by byte. A code above 255 belongs to no class, because `undefined & bit` is 0. */
 export const BYTE_CLASS: Uint8Array = new Uint8Array(256);
@@ -37,6 +39,7 @@ const DIGITS = '0123456789';
 const LETTERS = 'abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ';
 mark(`!#$%&'*+-.^_\`|~${DIGITS}${LETTERS}`, TOKEN);
 mark(DIGITS, DIGIT);
+mark(`-${DIGITS}${LETTERS}`, PLAIN_NAME);
 // RFC 3986 reg-name, except the comma, which could join two hosts in one value. The caller handles IPv6 brackets.
 mark(`-._~%!$&'()*+;=${DIGITS}${LETTERS}`, HOST);
 for (let code = 0; code < 256; code++) {

@@ -1,5 +1,6 @@
 /** Maps the header names that the proxy handles to small integer IDs, without allocating a string for the name. */
-import { FOLDED, foldName } from './field-names.ts';
+import { BYTE_CLASS, PLAIN_NAME } from './bytes.ts';
+import { foldName } from './field-names.ts';
 
 export const FIELD = {
   other: 0,
@@ -30,6 +31,9 @@ export const FIELD = {
   contentType: 23,
   grpcStatus: 24,
   grpcTimeout: 25,
+  clientCertificate: 26,
+  /** Any other name with an underscore, or with other punctuation than hyphens. */
+  underscored: 27,
 } as const;
 
 const NAMES: readonly (readonly [string, number])[] = [
@@ -50,7 +54,7 @@ const NAMES: readonly (readonly [string, number])[] = [
   ['x-forwarded-proto', FIELD.forwardedProto],
   ['x-forwarded-host', FIELD.forwardedHost],
   ['x-forwarded-port', FIELD.forwardedOther],
-  ['x-forwarded-client-cert', FIELD.forwardedOther],
+  ['x-forwarded-client-cert', FIELD.clientCertificate],
   ['x-forwarded-server', FIELD.forwardedOther],
   ['x-forwarded-prefix', FIELD.forwardedOther],
   ['x-forwarded-ssl', FIELD.forwardedOther],
@@ -82,41 +86,38 @@ for (const [name] of NAMES)
   }));
 
 const LOWER = 0x20;
-const LETTER_X = 0x78;
-const DASH = 0x2d;
 
-/** Returns the ID of a header name, which must already be a valid token. */
-export function fieldId(bytes: Uint8Array, start: number, end: number): number {
+/** Whether an ID stands for all the names that the proxy does not know. */
+export const isOpaque = (id: number): boolean => id === FIELD.other || id === FIELD.underscored;
+
+/** Returns the ID of a header name that has only letters, digits and hyphens. */
+export function plainNameId(bytes: Uint8Array, start: number, end: number): number {
   const candidates = BY_LENGTH[end - start];
   if (candidates === undefined) return FIELD.other;
   const first = (bytes[start] as number) | LOWER;
   for (const { name, id } of candidates) if (name[0] === first && isName(bytes, start, name)) return id;
-  // Catch alternative spellings that applications would treat as a forwarding header.
-  return first === LETTER_X ? lookalikeId(bytes, start, end) : FIELD.other;
+  return FIELD.other;
 }
 
 const nameBytes = Buffer.alloc(BY_LENGTH.length);
 
-/** Like {@link fieldId}, for a string. */
+/** Returns the ID of any header name. */
 export function idOfName(name: string): number {
+  for (let at = 0; at < name.length; at++)
+    if (((BYTE_CLASS[name.charCodeAt(at)] as number) & PLAIN_NAME) === 0) return punctuatedNameId(name);
   if (BY_LENGTH[name.length] === undefined) return FIELD.other;
-  return fieldId(nameBytes, 0, nameBytes.write(name, 0, name.length, 'latin1'));
+  return plainNameId(nameBytes, 0, nameBytes.write(name, 0, name.length, 'latin1'));
 }
 
-/**
- * Compares case-insensitively by setting bit 0x20. This also changes `^` and `_`, but never into a character of a known
- * name.
- */
+/** Compares case-insensitively by setting bit 0x20, which digits and hyphens have already. */
 function isName(bytes: Uint8Array, start: number, name: Uint8Array): boolean {
   for (let at = 0; at < name.length; at++) if (((bytes[start + at] as number) | LOWER) !== name[at]) return false;
   return true;
 }
 
-function lookalikeId(bytes: Uint8Array, start: number, end: number): number {
-  let at = start;
-  while (at < end && (FOLDED[bytes[at] as number] !== DASH || bytes[at] === DASH)) at++;
-  if (at === end) return FIELD.other;
-  const name = foldName(Buffer.from(bytes.subarray(start, end)).toString('latin1'));
-  const isForwardingField = name.startsWith('x-forwarded-') || name === 'x-real-ip' || name === 'x-request-id';
-  return isForwardingField ? FIELD.forwardedLookalike : FIELD.other;
+/** Recognizes the spellings that applications would treat as a forwarding header. */
+function punctuatedNameId(name: string): number {
+  const folded = foldName(name);
+  const isForwardingField = folded.startsWith('x-forwarded-') || folded === 'x-real-ip' || folded === 'x-request-id';
+  return isForwardingField ? FIELD.forwardedLookalike : FIELD.underscored;
 }

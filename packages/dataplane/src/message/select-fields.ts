@@ -27,6 +27,7 @@ export const FORWARDING = [
   FIELD.forwardedHost,
   FIELD.forwardedOther,
   FIELD.forwardedLookalike,
+  FIELD.clientCertificate,
   FIELD.requestId,
 ] as const;
 

@@ -55,6 +55,8 @@ export class ListenerStats {
   unused = 0;
   bytesIn = 0;
   bytesOut = 0;
+  /** Request headers that were dropped for their names. */
+  underscoreHeadersCount = 0;
   readonly pools = new Map<string, PoolStats>();
   readonly errors = new Map<string, number>();
   /** Event counts by filter name. */
@@ -242,6 +244,7 @@ class StatsPart implements ProxyStats {
   readonly retries: Rows<'retries'> = [];
   readonly errors: Rows<'errors'> = [];
   readonly drops: Rows<'drops'> = [];
+  readonly underscoreHeaders: Rows<'underscoreHeaders'> = [];
   readonly bytes: Rows<'bytes'> = [];
   readonly filters: Rows<'filters'> = [];
   readonly gauges: Rows<'gauges'> = [];
@@ -251,9 +254,10 @@ class StatsPart implements ProxyStats {
   readonly failures: Rows<'failures'> = [];
   readonly pruned: Rows<'pruned'> = [];
 
-  addTotals(name: string, { open, bytesIn, bytesOut, pruned }: ListenerStats): void {
+  addTotals(name: string, { open, bytesIn, bytesOut, pruned, underscoreHeadersCount }: ListenerStats): void {
     this.connections.push([name, open]);
     this.bytes.push([name, 'in', bytesIn], [name, 'out', bytesOut]);
+    if (underscoreHeadersCount > 0) this.underscoreHeaders.push([name, underscoreHeadersCount]);
     if (pruned.requests + pruned.failures > 0) this.pruned.push([name, pruned.requests, pruned.failures]);
   }
 

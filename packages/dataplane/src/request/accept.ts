@@ -3,11 +3,12 @@ import { LOOP_MAX_HOPS } from '../limits.ts';
 import { ERROR } from '../message/errors.ts';
 import { trimBlanks } from '../message/field-lists.ts';
 import { fieldOf } from '../message/field.ts';
+import { forgedMask } from '../message/forged-fields.ts';
 import type { RequestHead } from '../message/head.ts';
 import { hostName } from '../message/host.ts';
 import { FIELD } from '../message/known-fields.ts';
 import { errorReply, type Reply } from '../message/reply.ts';
-import { withoutUnderscoreFields } from '../message/underscore-fields.ts';
+import { withoutFields } from '../message/select-fields.ts';
 import { mayUpgrade } from '../message/upgrade.ts';
 import type { Exchange } from './exchange.ts';
 import { addressOf, forwardedFor } from './headers/forwarded.ts';
@@ -21,9 +22,10 @@ const UNKNOWN_CLIENT = '0.0.0.0';
 
 export function accept(exchange: Exchange): Reply | null {
   const { head, listener, client, engine } = exchange;
-  // The head itself is edited, so that conditions, filters and the backend all see the same fields.
-  if (listener.spec.dropUnderscoreHeaders === true) head.fields = withoutUnderscoreFields(head.fields);
   exchange.trusted = listener.trustsProxy(client.remoteAddress);
+  const forged = forgedMask(exchange.trusted);
+  // The head itself is edited, so that conditions, filters and the backend all see the same fields.
+  if ((head.possibleIds & forged) !== 0) head.fields = withoutFields(head.fields, [], forged);
   exchange.clientIp = client.remoteAddress;
   if (exchange.trusted) resolveClientIp(exchange);
   if (isBlockedBehindProxy(exchange)) return errorReply(ERROR.blocked);

@@ -1,5 +1,6 @@
 /** State shared by all HTTP connections of a proxy thread: cached fields, request IDs and filters. */
 import { randomBytes } from 'node:crypto';
+import { SeenHeaderNames } from '@flotilla/shared';
 import { FILTERS } from '../filters/index.ts';
 import { Affinity } from '../affinity/affinity.ts';
 import type { DataplaneContext } from '../base/context.ts';
@@ -43,6 +44,8 @@ export class HttpEngine {
   readonly failedRequests: FailureReports;
   readonly failedStreams: FailureReports;
   readonly retriedAttempts: FailureReports;
+  /** The dropped headers that this thread has reported. */
+  readonly underscoreHeaders = new SeenHeaderNames();
   /** Request bodies that outlast their responses. A drain waits for them, even if their clients have left. */
   uploadsCount = 0;
   /** Set by tests. In production, an exception would end all other requests of the thread too. */

@@ -11,7 +11,6 @@ import type { RequestView } from '../filter/request.ts';
 import { foldName, isFoldedName } from '../message/field-names.ts';
 import { type Field, NO_FIELDS } from '../message/field.ts';
 import type { RequestHead, ResponseHead } from '../message/head.ts';
-import { withoutFields } from '../message/select-fields.ts';
 import type { RouteQuery } from '../routing/readings.ts';
 import type { Backend, ListenerTable, Pool, RouteTable } from '../routing/table.ts';
 import type { Selector } from '../upstream/selector.ts';
@@ -28,7 +27,14 @@ export interface Trial {
   end(outcome: OutcomeName | null): void;
 }
 
-const CLIENT_CERTIFICATE = 'x-forwarded-client-cert';
+/** The headers that `visibleFields` can add. */
+const GENERATED_NAMES = new Set([
+  'x-forwarded-for',
+  'x-forwarded-proto',
+  'x-forwarded-host',
+  'x-forwarded-client-cert',
+  'x-real-ip',
+]);
 /** In a list of schemes, the first is the client's. Traefik reports WebSockets as `wss`. */
 const SECURE_PROTO = /^(?:https|wss)[ \t]*(?:,|$)/i;
 
@@ -252,28 +258,32 @@ export class Exchange implements RouteQuery {
 
   header(lowerName: string): string | undefined {
     if (this.view !== null) return this.view.headers.get(lowerName);
-    if (lowerName === CLIENT_CERTIFICATE) return new EditableHeaders(this.visibleFields()).get(lowerName);
     // The route is selected before the filters remove the client's identity headers.
-    return isIdentityHeader(this.listener.spec.filters, lowerName) ? undefined : this.head.field(lowerName);
+    if (isIdentityHeader(this.listener.spec.filters, lowerName)) return undefined;
+    if (GENERATED_NAMES.has(lowerName)) return new EditableHeaders(this.visibleFields()).get(lowerName);
+    return this.head.field(lowerName);
   }
 
   headerLines(lowerName: string): readonly HeaderField[] {
     const { head, view } = this;
     const folded = foldName(lowerName);
     const lines: HeaderField[] = [];
-    const headers = view?.headers ?? (folded === CLIENT_CERTIFICATE ? new EditableHeaders(this.visibleFields()) : null);
-    if (headers !== null)
-      lines.push(...headers.entries().filter(([name]) => isFoldedName(name, 0, name.length, folded)));
+    if (view !== null)
+      lines.push(...view.headers.entries().filter(([name]) => isFoldedName(name, 0, name.length, folded)));
     else if (!isIdentityHeader(this.listener.spec.filters, lowerName))
-      for (const field of head.fields) if (field.foldsTo(folded)) lines.push([field.name, field.value]);
+      for (const field of GENERATED_NAMES.has(folded) ? this.visibleFields() : head.fields)
+        if (field.foldsTo(folded)) lines.push([field.name, field.value]);
     // The backend gets the authority of an absolute-form target as its Host.
     return folded === 'host' && !head.hostAsSent ? [...lines, ['Host', head.host]] : lines;
   }
 
-  /** Returns the fields that conditions and filters see. They have the same client certificate as the backend's. */
+  /** Returns the fields that conditions and filters see: those of the request, and what the proxy knows about its client. */
   visibleFields(): readonly Field[] {
-    const { certificateField } = this.client;
-    const fields = this.trusted ? this.head.fields : withoutFields(this.head.fields, [CLIENT_CERTIFICATE]);
+    const { head, client } = this;
+    const { history, remoteAddress, scheme, certificateField } = client;
+    const fields = this.trusted
+      ? head.fields
+      : head.fields.concat(history.peerFields(remoteAddress, scheme, head.host));
     return certificateField === null ? fields : [...fields, certificateField];
   }
 

@@ -8,6 +8,7 @@ import { choosePool } from './choose-backend.ts';
 import type { Exchange } from './exchange.ts';
 import { usePath } from './match-route.ts';
 import { identify } from './headers/request-id.ts';
+import { withheldMask } from './headers/withheld.ts';
 
 const NO_STEPS: readonly FilterStep[] = [];
 
@@ -62,6 +63,8 @@ export function requestView(exchange: Exchange): RequestView {
     head,
     connection: client,
     fields,
+    withheldMask: withheldMask(exchange),
+    withheldNames: route?.identityHeaders() ?? [],
     match: route?.match ?? null,
     scheme,
     clientIp,

@@ -7,9 +7,8 @@ import { CONTENT_LENGTH, type Field, fieldOf, HOST_NAME } from '../message/field
 import type { OutgoingRequest, RequestHead } from '../message/head.ts';
 import { FIELD } from '../message/known-fields.ts';
 import type { RequestOutput } from '../message/message-writer.ts';
-import { droppedNames, fieldMask, FORWARDING, HOP_BY_HOP, withoutFields } from '../message/select-fields.ts';
+import { droppedNames, fieldMask, HOP_BY_HOP, withoutFields } from '../message/select-fields.ts';
 import { forwardableTrailers } from '../message/trailers.ts';
-import { withoutUnderscoreFields } from '../message/underscore-fields.ts';
 import { upgradeFields } from '../message/upgrade.ts';
 import type { RouteTable } from '../routing/table.ts';
 import { FORWARDED_FOR, FORWARDED_HOST, FORWARDED_PROTO, REAL_IP } from './client-history.ts';
@@ -18,19 +17,20 @@ import { forwardedField } from './headers/forwarded.ts';
 import { identify, REQUEST_ID } from './headers/request-id.ts';
 import { rewriteTarget, routeEdits } from './headers/route-edits.ts';
 import { replacedTraceFields } from './headers/trace-context.ts';
+import { withheldMask, withIdentityNames } from './headers/withheld.ts';
 
 const NO_NAMES: readonly string[] = [];
-/** Fields dropped from an untrusted client, whose forwarding headers could be forged. */
-const UNTRUSTED_MASK = fieldMask(...HOP_BY_HOP, ...FORWARDING);
+/** Fields dropped from an untrusted client. Its other forwarding headers were removed on arrival. */
+const UNTRUSTED_MASK = fieldMask(...HOP_BY_HOP, FIELD.requestId);
 /** Fields dropped from a trusted proxy. X-Forwarded-For is rebuilt with the peer appended, and the others are kept. */
-const TRUSTED_MASK = fieldMask(...HOP_BY_HOP, FIELD.forwardedFor, FIELD.forwardedLookalike);
+const TRUSTED_MASK = fieldMask(...HOP_BY_HOP, FIELD.forwardedFor);
 
 /** Returns the head for the backend. Called once per attempt. `addsLength` is for a chunked body that was buffered. */
 export function backendHead(exchange: Exchange, route: RouteTable, addsLength: boolean): OutgoingRequest {
   const { head, engine, view } = exchange;
   const edits = routeEdits(route.spec);
-  const mask = exchange.trusted ? TRUSTED_MASK : UNTRUSTED_MASK;
-  let names = droppedNames(head, edits.request.drop);
+  const mask = (exchange.trusted ? TRUSTED_MASK : UNTRUSTED_MASK) | withheldMask(exchange);
+  let names = withIdentityNames(droppedNames(head, edits.request.drop), route, exchange.pool);
   if (exchange.traceparent !== '') names = [...names, ...replacedTraceFields(exchange)];
   if (exchange.dropsExpect) names = [...names, 'expect'];
   if (exchange.trusted && !keepsRealIp(head)) names = [...names, 'x-real-ip'];
@@ -88,11 +88,12 @@ function keepsRealIp(head: RequestHead): boolean {
  * Returns the request trailers to forward. A field that was removed from the headers must not reach the backend as a
  * trailer. Filters can remove headers too, so they must have run already.
  */
-export function requestTrailers({ head, listener, route, view, trailers }: Exchange): readonly Field[] {
+export function requestTrailers(exchange: Exchange): readonly Field[] {
+  const { head, route, view, trailers } = exchange;
   if (trailers.length === 0) return trailers;
   const dropped = route === null ? NO_NAMES : routeEdits(route.spec).request.drop;
   const kept = forwardableTrailers(trailers, droppedNames(head, [...dropped, ...(view?.headers.dropped ?? [])]));
-  return listener.spec.dropUnderscoreHeaders === true ? withoutUnderscoreFields(kept) : kept;
+  return withoutFields(kept, withIdentityNames(NO_NAMES, route, exchange.pool), withheldMask(exchange));
 }
 
 /** Returns whether the target, Host and Max-Forwards can be forwarded as the client sent them. */

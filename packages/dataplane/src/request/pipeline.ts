@@ -29,6 +29,7 @@ import { createChain, endFilters, hasFilters } from './filters.ts';
 import { writeRequestEnd } from './forward.ts';
 import { challengeReply } from './http-challenge.ts';
 import { log, sample, warn } from './reporting/log.ts';
+import { noteUnderscoreHeaders } from './headers/withheld.ts';
 import { matchRoute } from './match-route.ts';
 import { endSteering, interruptAttempt, recordNoResponse } from './reporting/outcomes.ts';
 import { ReplayBuffer } from './bodies/replay-buffer.ts';
@@ -139,6 +140,7 @@ export class RequestPipeline implements AttemptHost, CacheHost {
     const { exchange } = this;
     const target = response ?? chooseUpstream(exchange);
     if ('status' in target) return this.sender.reply(target);
+    noteUnderscoreHeaders(exchange);
     const cached = hasFilters(exchange) ? cacheRouteOf(exchange) : null;
     if (cached === null) return this.forward(target);
     const request = new CachedRequest(exchange, this, target);

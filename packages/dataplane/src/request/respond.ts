@@ -85,6 +85,8 @@ function learnCookie(exchange: Exchange, head: ResponseHead): string {
 /** Forwards a 1xx response other than 101, unless the client does not expect it. */
 export function writeInterim({ head: request, client, route }: Exchange, head: ResponseHead): void {
   if (request.minorVersion === 0) return;
+  // Many HTTP/1.1 clients take Early Hints for the final response (RFC 8297 §3), and browsers ignore them there.
+  if (head.status === 103 && request.version !== '2.0') return;
   if (head.status === 100) {
     if (!request.expectContinue) return;
     request.expectContinue = false;

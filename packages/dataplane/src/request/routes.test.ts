@@ -86,10 +86,10 @@ test('redirects to a configured host without a scheme, with the response headers
   expect((await send(port, '/x')).headers).toMatchObject({ location: '//cdn.test/x', 'x-out': '1' });
 });
 
-test('applies the response header edits of a route to early hints and upgrades', async () => {
+test('applies the response header edits of a route to interim responses and upgrades', async () => {
   const upgrade = 'Connection: Upgrade\r\nUpgrade: websocket\r\n';
   const backend = await startBackend(
-    () => `HTTP/1.1 103 Hints\r\nServer: x\r\n\r\nHTTP/1.1 101 OK\r\nServer: x\r\n${upgrade}\r\ndata`,
+    () => `HTTP/1.1 102 Processing\r\nServer: x\r\n\r\nHTTP/1.1 101 OK\r\nServer: x\r\n${upgrade}\r\ndata`,
   );
   const headers = { response: { set: { 'x-out': '1', connection: 'close' }, remove: ['server', 'x-request-id'] } };
   const { port } = await startConfiguredProxy({ routes: [{ pool: 'app', headers }] }, { pools: { app: backend.port } });
@@ -97,7 +97,7 @@ test('applies the response header edits of a route to early hints and upgrades',
   client.send(`GET / HTTP/1.1\r\nHost: a\r\n${upgrade}\r\n`);
   await client.contains('data');
   client.socket.destroy();
-  expect(client.received).toBe(`HTTP/1.1 103 Hints\r\n\r\nHTTP/1.1 101 OK\r\nx-out: 1\r\n${upgrade}\r\ndata`);
+  expect(client.received).toBe(`HTTP/1.1 102 Processing\r\n\r\nHTTP/1.1 101 OK\r\nx-out: 1\r\n${upgrade}\r\ndata`);
 });
 
 test.each(['a.b.test.', '*.b.test.'])('matches the configured host %s in routes and filters', async (host) => {

@@ -25,6 +25,8 @@ interface Share extends PoolShare {
 /** Replaces the action of a route with invalid conditions. Skipping the route could hand its requests to a more open one. */
 const UNAVAILABLE: RouteSpec['action'] = { type: 'respond', status: 503, body: '', headers: {} };
 
+const NO_NAMES: readonly string[] = [];
+
 export class CompiledRoute implements RouteTable {
   readonly spec: RouteSpec;
   readonly match: Conditions;
@@ -36,7 +38,8 @@ export class CompiledRoute implements RouteTable {
   readonly #newest: NewestPools;
   readonly #choose: ((random: () => number) => number) | null;
   #isSticky = false;
-  /** The version of the pools from which `#isSticky` was derived. */
+  #identityHeaders = NO_NAMES;
+  /** The version of the pools from which `#isSticky` and `#identityHeaders` were derived. */
   #poolsVersion = -1;
 
   constructor(spec: RouteSpec, newest: NewestPools) {
@@ -78,13 +81,22 @@ export class CompiledRoute implements RouteTable {
 
   stickyShares(): readonly PoolShare[] | null {
     if (this.#choose === null) return null;
-    const { pools, version } = this.#newest;
-    if (version !== this.#poolsVersion) {
-      this.#poolsVersion = version;
-      for (const share of this.#shares) share.pool = pools.get(share.name) ?? share.pool;
-      this.#isSticky = this.#shares.some(({ pool }) => pool.spec.affinity !== null);
-    }
+    if (this.#newest.version !== this.#poolsVersion) this.#readPools();
     return this.#isSticky ? this.#shares : null;
+  }
+
+  identityHeaders(): readonly string[] {
+    if (this.#newest.version !== this.#poolsVersion) this.#readPools();
+    return this.#identityHeaders;
+  }
+
+  #readPools(): void {
+    const { pools, version } = this.#newest;
+    this.#poolsVersion = version;
+    for (const share of this.#shares) share.pool = pools.get(share.name) ?? share.pool;
+    this.#isSticky = this.#shares.some(({ pool }) => pool.spec.affinity !== null);
+    const names = this.#shares.flatMap(({ pool }) => pool.spec.identityHeaders ?? []);
+    this.#identityHeaders = names.length === 0 ? NO_NAMES : [...new Set(names)];
   }
 }
 

@@ -80,6 +80,8 @@ export interface RouteTable extends CountedRoute {
   pool(random: () => number): Pool | null;
   /** Returns the shares above 0, own pool first, if there are several and one has affinity. Otherwise use `pool`. */
   stickyShares(): readonly PoolShare[] | null;
+  /** Returns the `identityHeaders` of all pools that get a share. */
+  identityHeaders(): readonly string[];
 }
 
 export interface PoolShare {

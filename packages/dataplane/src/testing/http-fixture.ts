@@ -68,8 +68,12 @@ export const response = (fields: string, body = ''): string =>
 /**
  * Sends one raw request through a proxy. Returns the bytes that reached the backend (`sent`) and the client (`got`).
  */
-export async function proxyRequest(request: string, reply = OK_RESPONSE): Promise<{ sent: string; got: string }> {
-  const { backend, port } = await startFixture(() => reply);
+export async function proxyRequest(
+  request: string,
+  reply = OK_RESPONSE,
+  options: HttpFixtureOptions = {},
+): Promise<{ sent: string; got: string }> {
+  const { backend, port } = await startFixture(() => reply, options);
   const got = await rawRequest(port, request);
   return { sent: backend.received, got };
 }

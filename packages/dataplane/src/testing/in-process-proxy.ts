@@ -180,6 +180,7 @@ export class InProcessProxy {
       ...(this.spans === null ? {} : { spans: { mayBegin: () => true, add: (span) => this.spans?.push({ ...span }) } }),
       accessLog: (access) => this.accessLines.push({ ...access }),
       reportFailure: (line) => this.failures.push(line),
+      reportUnderscoreHeader: () => {},
       reportOutlier: (backend) => this.outliers.push(backend),
       conditions: this.conditions,
       reportBackend: (event) => this.backendEvents.push(event),

@@ -222,6 +222,7 @@ class ProxyThread {
       accessLog: (access) => this.#accessLog.write(access),
       combinedLog: (line) => this.#accessLog.writeCombined(line),
       reportFailure: (line) => this.#link.send({ type: 'failed', line }),
+      reportUnderscoreHeader: (listener, header) => this.#link.send({ type: 'underscore-header', listener, header }),
       reportHandshake: (describe) => this.#evidence.reportHandshake(describe),
       reportOutlier: outlierReports(this.#link),
       conditions: this.#conditions,

@@ -94,7 +94,7 @@ function forwardedRoutes(routes: readonly RouteResource[], listeners: ReadonlyMa
     }));
 }
 
-/** Any client can send X-Forwarded-Proto, but the scheme follows it only for trusted proxies. */
+/** Only a trusted proxy can set X-Forwarded-Proto. The filter refuses a request whose header does not make it secure. */
 function onlyIfForwarded(route: RouteInput): RouteInput {
   const own = route.match?.headerRegex ?? {};
   // The route's own condition on this header must not replace ours, so ours then gets another spelling.

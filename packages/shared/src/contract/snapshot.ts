@@ -73,6 +73,11 @@ export interface PoolSpec extends Omit<PoolConfig, 'hash' | 'backends' | 'discov
   readonly hash: HashSource;
   /** The configured value, or else the default for the pool. Absent means false. */
   readonly adaptive?: boolean;
+  /**
+   * The headers in which a login filter passes identities to this pool or one of its addresses, so that no client may send
+   * them. They are sorted, and spelled as by `identityKey`. Absent if there are none.
+   */
+  readonly identityHeaders?: readonly string[];
   readonly backends: readonly BackendSpec[];
 }
 

@@ -59,6 +59,8 @@ export interface ProxyStats {
   readonly pruned?: readonly (readonly [listener: string, requests: number, failures: number])[];
   /** Dropped UDP datagrams. */
   readonly drops?: readonly (readonly [listener: string, reason: string, count: number])[];
+  /** Request headers that were dropped for their names. */
+  readonly underscoreHeaders?: readonly (readonly [listener: string, count: number])[];
   readonly bytes: readonly (readonly [listener: string, direction: 'in' | 'out', count: number])[];
   readonly filters?: readonly (readonly [listener: string, filter: string, event: string, count: number])[];
   /** The requests that are waiting now. `route` is a route ID, and `backend` is '' if any backend of the pool will do. */
@@ -87,6 +89,7 @@ export function joinStats(parts: readonly ProxyStats[]): ProxyStats {
     failures: parts.flatMap((part) => part.failures ?? []),
     pruned: parts.flatMap((part) => part.pruned ?? []),
     drops: parts.flatMap((part) => part.drops ?? []),
+    underscoreHeaders: parts.flatMap((part) => part.underscoreHeaders ?? []),
     bytes: parts.flatMap((part) => part.bytes),
     filters: parts.flatMap((part) => part.filters ?? []),
     queued: parts.flatMap((part) => part.queued ?? []),

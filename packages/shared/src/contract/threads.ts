@@ -254,6 +254,7 @@ export type ProxyToControl =
   /** Sent in response to `collect-routes` and `collect` (before `stats`), and after each new snapshot. */
   | { readonly type: 'route-counts'; readonly routes: RouteCounts }
   | { readonly type: 'handshake-failed'; readonly handshake: FailedHandshake }
+  | { readonly type: 'underscore-header'; readonly listener: string; readonly header: string }
   | { readonly type: 'arrival'; readonly arrival: Arrival }
   | { readonly type: 'outlier'; readonly pool: string; readonly backend: string; readonly consecutiveErrors: number }
   | ({ readonly type: 'backend-event' } & BackendEvent)

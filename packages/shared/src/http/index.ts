@@ -4,3 +4,4 @@ export * from './message-text.ts';
 export * from './path-key.ts';
 export * from './reserved-headers.ts';
 export * from './template.ts';
+export * from './underscore-headers.ts';

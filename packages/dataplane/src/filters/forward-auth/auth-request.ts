@@ -5,6 +5,7 @@ import { compileField, encodePathKey } from '../../filter/template.ts';
 import { tokenList } from '../../message/field-lists.ts';
 import { foldName } from '../../message/field-names.ts';
 import { otherHost } from '../../routing/readings.ts';
+import type { Pool } from '../../routing/table.ts';
 
 /** Servers believe these, and some prefer X-Original-URL to X-Forwarded-Uri, so a client must not supply them. */
 const DESCRIBES_REQUEST =
@@ -30,10 +31,14 @@ export function resourcesOf(request: FilterRequest): Resource[] | null {
 }
 
 /** Returns the client's headers that the server gets. `identityNames` holds folded names. */
-export function clientFields({ headers }: FilterRequest, identityNames: ReadonlySet<string>): HeaderField[] {
+export function clientFields(
+  request: FilterRequest,
+  pool: Pool | undefined,
+  identityNames: ReadonlySet<string>,
+): HeaderField[] {
   // The backend does not get the client's headers that Connection lists, so the decision must not rest on them.
-  const hopByHop = tokenList(headers.get('connection') ?? '')?.map(foldName) ?? [];
-  return headers.entries().filter(([name]) => {
+  const hopByHop = tokenList(request.headers.get('connection') ?? '')?.map(foldName) ?? [];
+  return (request as RequestView).outgoingHeaders(pool).filter(([name]) => {
     const folded = foldName(name);
     if (CREDENTIALS.has(folded) || identityNames.has(folded) || hopByHop.includes(folded)) return false;
     return !DESCRIBES_REQUEST.test(folded) && !NOT_APPLICABLE.test(folded);

@@ -19,7 +19,7 @@ interface State {
   cookies: readonly HeaderField[];
 }
 
-export const forwardAuth: BuiltInFilter<'forward-auth', State> = (config, services) => {
+export const forwardAuth: BuiltInFilter<'forward-auth', State> = (config, services, context) => {
   const target = targetText(config.path);
   const host = config.host === null ? null : compileField(config.host);
   const signInUrl = config.signInUrl === null ? null : compileUrl(config.signInUrl);
@@ -46,7 +46,8 @@ export const forwardAuth: BuiltInFilter<'forward-auth', State> = (config, servic
     async onRequest(request, state) {
       const resources = resourcesOf((request as RequestView).subjectFor?.(config) ?? request);
       if (resources === null) return ERROR.ambiguousPath;
-      const fields = [...clientFields(request, identityNames), ...credentialFields(request)];
+      const pool = context.table().pools.get(config.pool);
+      const fields = [...clientFields(request, pool, identityNames), ...credentialFields(request)];
       if (host !== null) fields.unshift(['Host', host(request)]);
       const requests = resources.map((resource) =>
         withConfigured([...fields, ...describingFields(request, resource, config.sendOriginalUrl)], request, resource),

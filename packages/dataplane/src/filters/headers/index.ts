@@ -1,12 +1,13 @@
 /** The `headers` filter: edits the headers of requests and responses. */
 import { type FilterConfigOf, type FilterRequest, type HeaderEditor, hostText } from '@flotilla/shared';
 import type { BuiltInFilter } from '../../filter/built-in.ts';
+import type { RequestView } from '../../filter/request.ts';
 import { compileField } from '../../filter/template.ts';
 import { tokenList, trimBlanks } from '../../message/field-lists.ts';
 import { foldName } from '../../message/field-names.ts';
 import { selectsStatus } from '../statuses.ts';
 
-type Action = (headers: HeaderEditor, name: string, value: string) => void;
+type Action = (headers: HeaderEditor, name: string, value: string, request: FilterRequest) => void;
 type Editor = (headers: HeaderEditor, request: FilterRequest) => void;
 
 export const headers: BuiltInFilter<'headers'> = (config) => {
@@ -41,7 +42,7 @@ function compileEdits(config: FilterConfigOf<'headers'>['request']): Editor | nu
     // Variables are read before the first edit, so that one filter can rename a header.
     const values = edits.map(({ value }) => trimBlanks(value(request)));
     for (const name of config.remove) target.remove(name);
-    for (const [at, { action, name }] of edits.entries()) action(target, name, values[at] as string);
+    for (const [at, { action, name }] of edits.entries()) action(target, name, values[at] as string, request);
   };
 }
 
@@ -52,8 +53,16 @@ function set(target: HeaderEditor, name: string, value: string): void {
   else target.set(name, value);
 }
 
-function setIfAbsent(target: HeaderEditor, name: string, value: string): void {
-  if (value !== '' && (target.get(name) === undefined || isHopByHop(target, name))) target.set(name, value);
+function setIfAbsent(target: HeaderEditor, name: string, value: string, request: FilterRequest): void {
+  if (value === '') return;
+  const isAbsent = target.get(name) === undefined || (target === request.headers && isWithheld(request, name));
+  if (isAbsent || isHopByHop(target, name)) target.set(name, value);
+}
+
+/** A client must not be able to suppress a default with a header that the backend does not get. */
+function isWithheld(request: FilterRequest, name: string): boolean {
+  const lowerName = name.toLowerCase();
+  return !(request as RequestView).outgoingHeaders().some(([other]) => other.toLowerCase() === lowerName);
 }
 
 function append(target: HeaderEditor, name: string, value: string): void {

@@ -45,7 +45,7 @@ export const mirror: BuiltInFilter<'mirror', MirrorState> = (config, services, c
     const target = targetOf(request);
     if (target === null || !budget.reserveSlot(pool, config.maxPending)) return 'skipped';
     try {
-      const headers = copyHeaders(request, context.viaName());
+      const headers = copyHeaders(request, context.table().pools.get(pool), context.viaName());
       if (host !== null) headers.set('Host', host);
       if (!config.includeBody) headers.remove('Content-Encoding');
       const { method, clientIp } = request;

@@ -70,12 +70,11 @@ export class CacheKey {
     switch (field.id) {
       case FIELD.authorization:
         return this.#readCredential(field, exchange);
+      // Only a trusted proxy's forwarding headers are left, but it may have passed them on from its client.
       case FIELD.forwardedProto:
       case FIELD.forwardedHost:
       case FIELD.forwardedOther:
-        // These reach the backend only from a trusted proxy, which may have passed them on from its client.
-        if (exchange.trusted) this.#readOther(field, exchange);
-        return;
+      case FIELD.underscored:
       case FIELD.other:
         return this.#readOther(field, exchange);
     }

@@ -1,6 +1,12 @@
 /** Precomputes what the cache has to know about the configuration of a route. */
 import { hash } from 'node:crypto';
-import { type FilterConfig, type ListenerSpec, parseTemplate, type RouteSpec } from '@flotilla/shared';
+import {
+  dropsUnderscoreHeaders,
+  type FilterConfig,
+  type ListenerSpec,
+  parseTemplate,
+  type RouteSpec,
+} from '@flotilla/shared';
 import type { CacheConfig } from '../../cache/policy.ts';
 import { KIND, kindOf } from '../../cache/request-headers.ts';
 import { foldName } from '../../message/field-names.ts';
@@ -52,11 +58,8 @@ function compileRoute(listener: ListenerSpec, route: RouteSpec): CacheRoute {
   if (filters.length === 0) return { listener, filters, digest: '', conditional: [], personalHeaders: [] };
   const shaping = all.filter(({ type }) => !NEUTRAL_FILTERS.has(type));
   const directives = route.headers.response.set.filter(({ name }) => foldName(name) === 'cache-control');
-  const digest = hash(
-    'sha256',
-    JSON.stringify([listener.name, route.match, route.rewrite, route.headers.request, directives, shaping]),
-    'base64url',
-  );
+  const sent = [route.rewrite, route.headers.request, dropsUnderscoreHeaders(listener)];
+  const digest = hash('sha256', JSON.stringify([listener.name, route.match, sent, directives, shaping]), 'base64url');
   return {
     listener,
     filters,

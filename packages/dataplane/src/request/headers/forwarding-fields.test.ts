@@ -1,10 +1,12 @@
 /** Tests the forwarding headers sent to a backend for trusted and untrusted clients. */
-import { once } from 'node:events';
 import { describe, expect, test } from 'vitest';
+import { explain } from '../../explain/explain.ts';
+import { configuredSnapshot, PROTOCOLS, send, startApp, startConfiguredProxy } from '../../testing/configured-proxy.ts';
 import { startFixture, get, proxyRequest } from '../../testing/http-fixture.ts';
-import { http2Client } from '../../testing/http2-peers.ts';
 import { OK_RESPONSE, rawRequest } from '../../testing/raw-tcp.ts';
 import { affinitySpec } from '../../testing/snapshots.ts';
+
+const PASSING = { listener: { dropUnderscoreHeaders: false } };
 
 describe('forwarding fields', () => {
   const claims =
@@ -20,6 +22,8 @@ describe('forwarding fields', () => {
   test('drops forwarding headers that are spelled with underscores', async () => {
     const { sent } = await proxyRequest(
       get('X_Real_IP: 6.6.6.6\r\nx-real_ip: 6.6.6.6\r\nX_Request_Id: mine\r\nX_Other: 1\r\n'),
+      OK_RESPONSE,
+      PASSING,
     );
     expect(sent).not.toMatch(/6\.6\.6\.6|mine/);
     expect(sent).toContain('X_Other: 1\r\n');
@@ -28,7 +32,7 @@ describe('forwarding fields', () => {
   test('keeps X-Forwarded-User but drops its lookalikes and the Proxy header', async () => {
     const names = ['X_Forwarded_User', 'X.Forwarded.User', 'Proxy'];
     const fields = names.map((name) => `${name}: forged\r\n`).join('');
-    const { sent } = await proxyRequest(get(`${fields}X-Forwarded-User: alice\r\n`));
+    const { sent } = await proxyRequest(get(`${fields}X-Forwarded-User: alice\r\n`), OK_RESPONSE, PASSING);
     expect(sent).not.toContain('forged');
     expect(sent).toContain('X-Forwarded-User: alice\r\n');
   });
@@ -78,7 +82,9 @@ describe('forwarding fields', () => {
   });
 
   test('prevents clients from removing or spoofing the headers of a trusted proxy', async () => {
-    const { backend, port } = await startFixture(() => OK_RESPONSE, { listener: { trustedProxies: ['127.0.0.0/8'] } });
+    const { backend, port } = await startFixture(() => OK_RESPONSE, {
+      listener: { trustedProxies: ['127.0.0.0/8'], dropUnderscoreHeaders: false },
+    });
     const imitated = 'X_Real_IP: 6.6.6.6\r\nX_Forwarded_Proto: 6.6.6.6\r\n';
     await rawRequest(port, get(`X-Real-IP: 192.0.2.1\r\n${imitated}Connection: x-real-ip, x_forwarded_proto\r\n`));
     expect(backend.received).toContain('X-Real-IP: 192.0.2.1\r\n');
@@ -114,24 +120,53 @@ test.each([
   expect(backend.received.match(/^Forwarded: .*/gm)).toEqual([`Forwarded: ${earlier}for=127.0.0.1;proto=http;host=a`]);
 });
 
-describe('dropUnderscoreHeaders', () => {
-  const listener = { dropUnderscoreHeaders: true };
+describe.each(PROTOCOLS)('what rules see of forwarding headers over %s', (protocol) => {
+  const GENERATED = {
+    'x-forwarded-for': '127.0.0.1',
+    'x-forwarded-proto': 'http',
+    'x-forwarded-host': 'a.test',
+    'x-real-ip': '127.0.0.1',
+  };
+  const OF_PROXY = [...Object.keys(GENERATED), 'forwarded', 'x-forwarded-port', 'x-forwarded-prefix'];
+  const NAMES = [...OF_PROXY, 'x-forwarded-client-cert', 'x_forwarded_client_cert', 'x_real_ip'];
+  const headers = { host: 'a.test', ...Object.fromEntries(NAMES.map((name) => [name, 'claimed'])) };
 
-  test('drops such headers and trailers, and keeps the body and the next request intact', async () => {
-    const { port, backend } = await startFixture(() => OK_RESPONSE, { listener });
-    const fields = 'SCRIPT_NAME: forged\r\nA-B: c_d\r\nA.B: forged\r\n_: forged\r\n';
-    const post = `POST / HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n${fields}\r\n3\r\na_b\r\n0\r\n${fields}\r\n`;
-    await rawRequest(port, post + get(fields));
-    await expect.poll(() => backend.received.match(/A-B: c_d/g)).toHaveLength(3);
-    expect(backend.received).toContain('3\r\na_b\r\n0\r\n');
-    expect(backend.received).not.toContain('forged');
+  test.each([false, true])('shows variables the values of the client only if its trust is %s', async (isTrusted) => {
+    const app = await startApp();
+    const set = Object.fromEntries(NAMES.map((name, at) => [`copy-${at}`, `%{header.${name}}`]));
+    const { port } = await startConfiguredProxy(
+      {
+        trustedProxies: isTrusted ? ['127.0.0.0/8'] : [],
+        dropUnderscoreHeaders: false,
+        routes: [{ pool: 'app', filters: [{ type: 'headers', request: { set } }] }],
+      },
+      { pools: { app: app.port } },
+    );
+    await send(port, '/', { protocol, headers });
+    const seen = app.seen[0]!.headers;
+    const copied = Object.fromEntries(NAMES.map((name, at) => [name, seen[`copy-${at}`]]));
+    expect(copied).toEqual(isTrusted ? Object.fromEntries(OF_PROXY.map((name) => [name, 'claimed'])) : GENERATED);
+    expect(Object.keys(seen).filter((name) => name.endsWith('cert'))).toEqual([]);
   });
 
-  test('drops them in HTTP/2', async () => {
-    const { port, backend } = await startFixture(() => OK_RESPONSE, { listener });
-    const session = await http2Client(port);
-    await once(session.request({ ':path': '/', script_name: 'forged', 'a-b': 'kept' }), 'response');
-    session.destroy();
-    expect(backend.received.match(/forged|kept/g)).toEqual(['kept']);
+  test('matches routes against the generated values, and explains that', async () => {
+    const listener = {
+      routes: [
+        ...NAMES.map((name) => ({ match: { header: { [name]: 'claimed' } }, respond: { status: 403 } })),
+        { match: { header: GENERATED }, respond: { status: 204 } },
+      ],
+    };
+    const { port } = await startConfiguredProxy(listener);
+    expect((await send(port, '/', { protocol, headers })).status).toBe(204);
+    const request = { listener: 'web', host: 'a.test', method: 'GET', path: '/', clientIp: '127.0.0.1' };
+    const lines = NAMES.map((name) => ({ name, value: 'claimed' }));
+    expect(explain(configuredSnapshot(listener), { ...request, headers: lines })?.route).toBe(NAMES.length);
+  });
+
+  test('does not let a client escape a rate limit by changing X-Real-IP', async () => {
+    const filters = [{ type: 'rate-limit', requests: 1, perMs: 3_600_000, key: 'header:X-Real-IP' } as const];
+    const { port } = await startConfiguredProxy({ routes: [{ filters, respond: { status: 204 } }] });
+    const statusAs = async (ip: string) => (await send(port, '/', { protocol, headers: { 'x-real-ip': ip } })).status;
+    expect([await statusAs('10.0.0.1'), await statusAs('10.0.0.2')]).toEqual([204, 429]);
   });
 });

@@ -27,7 +27,9 @@ const CLAIMS = [
 ];
 
 test('removes every spelling of an edited header', async () => {
-  const { port, backend } = await startFixture(() => OK_RESPONSE, TENANT);
+  const { port, backend } = await startFixture(() => OK_RESPONSE, {
+    listener: { ...TENANT.listener, dropUnderscoreHeaders: false },
+  });
   await rawRequest(port, get(CLAIMS.map((name) => `${name}: theirs\r\n`).join('') + 'X_Other: kept\r\n'));
   expect(backend.received).not.toContain('theirs');
   expect(backend.received).toContain('X_Other: kept\r\n');

@@ -8,6 +8,20 @@ import { OK_RESPONSE, rawRequest } from '../../testing/raw-tcp.ts';
 const accessLog = { sampleRatio: 1 };
 const WAIT_MS = 60;
 
+test.each([
+  [0, '/reset'],
+  [1, '/reset?token=secret'],
+])(
+  'with a sampleRatio of %i, logs a failed request as %s, and reports it without its query',
+  async (sampleRatio, target) => {
+    const unavailable = 'HTTP/1.1 503 Service Unavailable\r\nContent-Length: 0\r\n\r\n';
+    const { proxy, port } = await startFixture(() => unavailable, { listener: { accessLog: { sampleRatio } } });
+    await rawRequest(port, get('', '/reset?token=secret'));
+    expect(proxy.accessLines).toMatchObject([{ target }]);
+    expect(proxy.failures).toMatchObject([{ target: '/reset' }]);
+  },
+);
+
 test('logs a successful request with the duration of each phase', async () => {
   const { proxy, backend, port } = await startFixture(() => null, { listener: { accessLog } });
   const response = rawRequest(port, get('X-Request-Id: theirs\r\n', '/where?a=b'));

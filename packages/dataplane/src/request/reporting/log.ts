@@ -124,7 +124,9 @@ function writeLine(exchange: Exchange, outcome: OutcomeName, durationMs: number,
   const isTraced =
     context.traces.isActive &&
     context.traces.report({ client: clientOf(exchange), host: exchange.host, path, ids }, line);
-  if (isLogged || isTraced) context.accessLog(line());
+  // A query can hold a secret, so it is written only to an access log that the user has turned on.
+  if (isLogged) context.accessLog({ ...line(), target: exchange.head.target });
+  else if (isTraced) context.accessLog(line());
   else if (isFailure) engine.failedRequests.log(outcome, line);
   if (isFailure) engine.failedRequests.report(line);
 }
@@ -185,7 +187,7 @@ function accessLine(exchange: Exchange, outcome: OutcomeName, durationMs: number
     client: clientOf(exchange),
     method: head.method,
     host: head.host,
-    target: head.target,
+    target: head.path,
     protocol: client.out.framesBodies ? 'HTTP/2' : `HTTP/1.${head.minorVersion}`,
     status: exchange.status,
     reason: exchange.reason,

@@ -180,7 +180,7 @@ export const ListenerSchema = closed(
       7,
       Type.Boolean({
         description:
-          'If true, request headers are dropped on arrival unless their names have only letters, digits and hyphens.',
+          "Unless this is false, backends, mirrors and authentication servers get a client's header only if its name consists of letters, digits and hyphens. Rules and variables see all headers.",
       }),
     ),
     maxConnections: withDefault(

@@ -2,7 +2,6 @@
 import { LEVEL_OF } from '../../feature-levels.ts';
 import { checkCorsPosition } from '../filters/cors-position.ts';
 import { checkIdentityHeaders } from '../filters/identity-warnings.ts';
-import { checkForwardingHeaders } from './forwarding-warnings.ts';
 import type { ListenerConfig } from './listener.ts';
 import { checkCertificateName, type RelationContext } from '../language/relation-context.ts';
 import { checkCidrs } from '../routes/relations-conditions.ts';
@@ -34,7 +33,6 @@ export function checkListener(listener: ListenerConfig, path: string, context: R
   if (known) checkCorsPosition(listener, path, warnings);
   if (known) checkRoutes(listener, `${path}.routes`, context);
   if (known) checkIdentityHeaders(listener, path, warnings);
-  if (known) checkForwardingHeaders(listener, path, warnings);
 }
 
 function terminatesStreams({ protocol, tls }: ListenerConfig, { level }: RelationContext): boolean {
