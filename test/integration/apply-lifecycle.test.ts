@@ -75,7 +75,7 @@ it.runIf(hasRelease(commit))('reverts commits across an upgrade, a key rotation 
 
   const [backup, data] = [join(directory, 'backup.json'), join(directory, 'n1')];
   const { inputs } = (await node.call('GET', '/v1/config/inputs')).body;
-  expect(inputs).toHaveLength(2);
+  expect(inputs).toHaveLength(5);
   await run(['backup', '--secrets', backup]);
   await node.process.end();
   rmSync(data, { recursive: true });

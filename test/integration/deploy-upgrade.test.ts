@@ -47,7 +47,7 @@ it('waits for the requests of an older node, ignores a witness, and trusts no ve
   expect(await request.finish()).toBe(200);
 
   expect((await run('deploy api --only b1 --timeout 2s --', ...post('/fail'))).stderr).toContain(
-    'In maintenance: api/b1',
+    'api/b1 did not return to service',
   );
   expect(await run('deploy api --', ...post('/recover'))).toMatchObject({
     stdout: expect.stringContaining('api/b1 is in service on n1, n2\n'),
