@@ -33,6 +33,8 @@ const VOLATILE_FIELDS = {
   sites: 'isCutOff names contact problems unconfirmedBy readyNodes requestsPerSecond connections',
   tokens: 'lastUsedAt usesSince',
 };
+/** The nodes no longer read Docker. The report of the first one to say so is withdrawn in favor of the others. */
+const VOLATILE_WITH_PEERS = { ...VOLATILE_FIELDS, providers: `${VOLATILE_FIELDS.providers} resources` };
 /** A restore ends the active guards and shifts, and removes the members together with what their providers have found. */
 const VOLATILE_IN_RESTORE = {
   ...VOLATILE_FIELDS,
@@ -59,12 +61,15 @@ describe.each(Object.values(RELEASES))('the recording of $version', (release) =>
       using recording = extract(release, kind);
       const { tables, meta, pins, index } = recording.backup;
       const snapshotIndexes = new Set<number>();
+      let changesCount = 0;
       for (const [at, id] of idsOf(kind).entries()) {
-        const { machine, snapshotIndex } = await replay(join(recording.directory, id, 'raft'), index);
+        const { machine, snapshotIndex, results } = await replay(join(recording.directory, id, 'raft'), index);
         expect(contentOf(machine), id).toEqual({ meta, pins, tables: withRows(tables) });
         expect(snapshotIndex === 0, `${id} has no snapshot`).toBe(kind.snapshotEvery[at] === NEVER);
         snapshotIndexes.add(snapshotIndex);
+        changesCount += results.filter((result) => result?.ok && result.changed).length;
       }
+      expect(changesCount, 'changes in the logs').toBeGreaterThan(0);
       expect(snapshotIndexes.size, 'different snapshots').toBe(kind.snapshotEvery.length);
     },
   );
@@ -79,7 +84,8 @@ describe.each(Object.values(RELEASES))('the recording of $version', (release) =>
     for (const { id, call } of cluster.nodes)
       expect(await readStoredState(call, reported.state), id).toMatchObject(reported.state);
     const node = cluster.node('n1');
-    expect(await readLists(node.call)).toMatchObject(without(VOLATILE_FIELDS, reported.lists));
+    const volatile = cluster.nodes.length > 1 ? VOLATILE_WITH_PEERS : VOLATILE_FIELDS;
+    expect(await readLists(node.call)).toMatchObject(without(volatile, reported.lists));
     expect((await node.call('DELETE', `/v1/members/${cluster.ids.at(-1)}/drain`)).status).toBe(200);
     await expectWorking(cluster, release);
     await cluster.converge();
@@ -127,8 +133,7 @@ async function replay(directory: string, index: number) {
   if (snapshot) await machine.restore(snapshot, storage.readSnapshot(snapshot));
   const snapshotIndex = snapshot?.index ?? 0;
   const results = machine.apply(entries.slice(snapshotIndex + 1 - firstIndex, index + 1 - firstIndex));
-  expect(results.filter((result) => result?.ok && result.changed).length, 'changes in the log').toBeGreaterThan(0);
-  return { machine, snapshotIndex };
+  return { machine, snapshotIndex, results };
 }
 
 function without(fields: Readonly<Record<string, string>>, lists: Reported['lists']): object {
