@@ -25,8 +25,8 @@ x-common: &common
 x-node: &node
   <<: *common
   command: ['node']
-  # Longer than FLOTILLA_DRAIN_MS, so that the node can shut down gracefully.
-  stop_grace_period: 20s
+  # Open requests get 20 s (FLOTILLA_DRAIN_MS), and the node needs a few more to shut down.
+  stop_grace_period: 30s
   healthcheck: &healthcheck
     test: [CMD, node, /opt/flotilla/deploy/healthcheck.mjs, /ready]
     interval: 5s
@@ -45,7 +45,7 @@ x-environment: &environment
   FLOTILLA_API_TOKENS: admin:${FLOTILLA_TOKEN:-flotilla-dev}
   FLOTILLA_CLUSTER_SECRET: ${FLOTILLA_CLUSTER_SECRET:-flotilla-dev-secret}
   FLOTILLA_PROXY_THREADS: ${FLOTILLA_PROXY_THREADS:-1}
-  FLOTILLA_DRAIN_MS: 10000
+  FLOTILLA_BACKUP_DIR: /var/lib/flotilla/backups
   FLOTILLA_PLUGIN_DIR: /etc/flotilla/plugins
   # The initial configuration. It is ignored once the cluster has one.
   FLOTILLA_INITIAL_CONFIG: /opt/flotilla/deploy/compose/config.yaml

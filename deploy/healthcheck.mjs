@@ -28,11 +28,13 @@ async function ownApi() {
   const { isWildcard } = await import('../packages/shared/src/net/bind-address.ts');
   const { parseEndpoint } = await import('../packages/node/src/settings/addresses.ts');
   const { collectSettings } = await import('../packages/node/src/settings/sources.ts');
+  const { isOn } = await import('../packages/node/src/settings/definitions.ts');
   const { config: file, ...flags } = flagsOfNode();
-  const { apiListen, apiTlsCert, tlsCaKey } = collectSettings({ file, environment: process.env, flags }, []);
-  const { host, port } = parseEndpoint(apiListen?.text ?? '') ?? { host: '127.0.0.1', port: 7400 };
+  const given = collectSettings({ file, environment: process.env, flags }, []);
+  const hasTls = (given.apiTlsCert ?? given.tlsCaKey) !== undefined || isOn(given.tlsFromSecret?.text);
+  const { host, port } = parseEndpoint(given.apiListen?.text ?? '') ?? { host: '127.0.0.1', port: 7400 };
   const reachable = isWildcard(host) ? { '0.0.0.0': '127.0.0.1', '::': '::1' }[host] : host;
-  return `${(apiTlsCert ?? tlsCaKey) === undefined ? 'http' : 'https'}://${formatHostPort({ host: reachable, port })}`;
+  return `${hasTls ? 'https' : 'http'}://${formatHostPort({ host: reachable, port })}`;
 }
 
 /** Reads the node's flags from PID 1, which is either the node or an init process with the same arguments. */
@@ -47,5 +49,6 @@ function flagsOfNode() {
     apiListen: valueOf('--api-listen'),
     apiTlsCert: valueOf('--api-tls-cert'),
     tlsCaKey: valueOf('--tls-ca-key'),
+    tlsFromSecret: words.includes('--tls-from-secret') || undefined,
   };
 }

@@ -22,8 +22,8 @@ x-node: &node
     - /var/run:/run/engine:ro
     - ./config.yaml:/etc/flotilla/config.yaml:ro
     - /var/lib/flotilla
-  # Longer than FLOTILLA_DRAIN_MS, so that the node can shut down gracefully.
-  stop_grace_period: 20s
+  # Open requests get 20 s (FLOTILLA_DRAIN_MS), and the node needs a few more to shut down.
+  stop_grace_period: 30s
 
 x-environment: &environment
   FLOTILLA_DOCKER_SOCKET: /var/run/docker.sock
@@ -37,7 +37,7 @@ x-environment: &environment
   FLOTILLA_API_TOKENS: admin:${FLOTILLA_TOKEN:-flotilla-dev}
   FLOTILLA_CLUSTER_SECRET: ${FLOTILLA_CLUSTER_SECRET:-flotilla-dev-secret}
   FLOTILLA_PROXY_THREADS: 1
-  FLOTILLA_DRAIN_MS: 10000
+  FLOTILLA_BACKUP_DIR: /var/lib/flotilla/backups
 
 services:
   n1:

@@ -118,7 +118,9 @@ async function connect(all: readonly Endpoints[], hasRelays: boolean, resources:
 }
 
 function proxySettings({ host, ports }: Endpoints, lan: ClusterLan | undefined, proxyThreads = 1): Settings {
-  return { ...(lan ? { bindAddress: '::' } : { bindAddress: host, portOffset: ports.web - WEB_PORT }), proxyThreads };
+  const binding = lan ? { bindAddress: '::' } : { bindAddress: host, portOffset: ports.web - WEB_PORT };
+  // Many tests stop a node while a connection that never ends is open, and would wait for the whole default.
+  return { ...binding, proxyThreads, drainMs: 4_000 };
 }
 
 /** Creates a node with the data directory `dataDir`, and writes its settings next to that. */

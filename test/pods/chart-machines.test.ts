@@ -1,14 +1,16 @@
-/** Changes the machines of a Helm release under traffic, on a cluster with real pods. */
-import { readdirSync, rmSync } from 'node:fs';
+/** Moves a Helm release of 0.9.0 to TLS and changes its machines, under traffic and on a cluster with real pods. */
+import { readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { waitFor } from '@flotilla/shared/testing';
+import { IS_RELEASE_RUN, waitFor } from '@flotilla/shared/testing';
+import { hasRelease } from '../harness/released-code.ts';
 import { deployApplication } from './harness/application.ts';
-import { installChart, readApi, upgradeChart } from './harness/chart.ts';
+import { curl, dataDirOf, installRelease, readApi, upgradeChart, waitForChart } from './harness/chart.ts';
 import { type Json, PodCluster, SLOWLY } from './harness/cluster.ts';
+import { PLAINTEXT_COMMIT, PLAINTEXT_IMAGE } from './harness/images.ts';
 import { ALL_WORKERS } from './harness/layout.ts';
 import { missingForPods } from './harness/programs.ts';
-import { startTraffic } from './harness/traffic.ts';
+import { type PodTraffic, startTraffic } from './harness/traffic.ts';
 import {
   expectNoFailure,
   exposeHttpPort,
@@ -23,7 +25,7 @@ const machinesOf = (...numbers: number[]): Record<string, string> =>
   Object.fromEntries(numbers.map((n) => [`worker-${n}`, ALL_WORKERS[n - 1]!.addresses[0]]));
 
 const numberOf = ({ spec }: Json): number => Number(spec.nodeName.at(-1));
-const dataOf = (cluster: PodCluster, n: number): string => join(cluster.directory, `worker-${n}/lib/flotilla/flotilla`);
+const dataOf = (cluster: PodCluster, n: number): string => dataDirOf(cluster, `worker-${n}`);
 
 /** Expects the machines to be the only members, and returns the numbers of those that have a new pod. */
 async function changeMachines(cluster: PodCluster, numbers: number[], change?: () => Promise<unknown>) {
@@ -37,20 +39,64 @@ async function changeMachines(cluster: PodCluster, numbers: number[], change?: (
   return (await podsOf(cluster)).filter(({ metadata }) => !before.includes(metadata.uid)).map(numberOf);
 }
 
-it('adds, removes and replaces running and dead machines without a failed request', async (context) => {
+const ADDRESSES = Object.values(machinesOf(1, 2, 3));
+
+const acceptPlaintext = (cluster: PodCluster): Promise<boolean[]> =>
+  Promise.all(ADDRESSES.map((address) => curl(cluster, `http://${address}:7400/live`).then(Boolean, () => false)));
+
+async function tryHeldUpgrade(cluster: PodCluster, traffic: PodTraffic): Promise<void> {
+  const revision = await revisionOf(cluster);
+  await upgradeChart(cluster, { holdUpgrade: '0.9.0' });
+  expect(await acceptPlaintext(cluster)).toEqual([true, true, true]);
+  await expectNoFailure(traffic, 'held upgrade');
+  await cluster.helm('rollback', 'flotilla', revision, '-n', 'flotilla');
+  await waitForChart(cluster);
+  await expectNoFailure(traffic, 'rollback to 0.9.0');
+}
+
+async function moveToTls(cluster: PodCluster, traffic: PodTraffic): Promise<void> {
+  const more = { machines: machinesOf(1, 2, 3, 4) };
+  await expect(upgradeChart(cluster, more)).rejects.toThrow('Upgrade with the same machines first');
+  await upgradeChart(cluster);
+  await waitFor('plaintext to be refused', async () => !(await acceptPlaintext(cluster)).includes(true), SLOWLY);
+  await expectNoFailure(traffic, 'upgrade from 0.9.0');
+  await expect(upgradeChart(cluster, { tls: false })).rejects.toThrow('tls cannot change');
+
+  const inPod = (...command: string[]) => cluster.kubectl('-n', 'flotilla', 'exec', 'flotilla-0', '--', ...command);
+  expect(await inPod('flotilla', 'status')).toMatch(/worker-3 +(leader|follower)/);
+  // The CA of any pod verifies all nodes.
+  const ca = join(cluster.directory, 'api-ca.pem');
+  writeFileSync(ca, await inPod('cat', 'api-ca.pem'));
+  const hasBackup = async (address: string): Promise<boolean> =>
+    /^flotilla_backup_timestamp_seconds\S* [1-9]/m.test(
+      await curl(cluster, `https://${address}:7400/metrics`, '--cacert', ca),
+    );
+  for (const address of ADDRESSES) await waitFor(`a backup on ${address}`, () => hasBackup(address), SLOWLY);
+}
+
+it('moves to TLS, and adds, removes and replaces running and dead machines without a failed request', async (context) => {
   const missing = missingForPods();
   context.skip(missing !== null, `needs ${missing}`);
+  context.skip(!hasRelease(PLAINTEXT_COMMIT), 'needs the Git history');
   logStep('starting');
   await using cluster = await PodCluster.start({ spare: true });
   logStep('the cluster runs');
-  await Promise.all([installChart(cluster), deployApplication(cluster, { name: 'web', replicas: 1 })]);
+  await Promise.all([
+    installRelease(cluster, PLAINTEXT_COMMIT, PLAINTEXT_IMAGE),
+    deployApplication(cluster, { name: 'web', replicas: 1 }),
+  ]);
   const address = await exposeHttpPort(cluster);
   const targets = { addresses: [address], keepAliveAddresses: [address] };
+  logStep('installed');
+  {
+    using traffic = startTraffic(cluster, targets);
+    if (IS_RELEASE_RUN) await tryHeldUpgrade(cluster, traffic);
+    await moveToTls(cluster, traffic);
+  }
   const [web] = (await cluster.get('pods')).items.map(numberOf);
   const [first, second, third] = (await podsOf(cluster)).map(numberOf) as [number, number, number];
   // The machine that dies must not be the one with the application.
   const [kept, victim] = second === web ? [second, third] : [third, second];
-  logStep('installed');
   {
     using traffic = startTraffic(cluster, targets);
     const unknown = { machines: { ...machinesOf(1, 2, 3), typo: '10.99.0.19' } };

@@ -2,17 +2,15 @@
  * The life of a Helm release on a cluster with real pods: from an installation of 0.3.0, through upgrades and
  * maintenance under traffic, to its removal and a new installation over the old data.
  */
-import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
-import { REPOSITORY } from '../harness/process.ts';
 import { hasRelease } from '../harness/released-code.ts';
 import { deployApplication } from './harness/application.ts';
-import { addressesIn, installChart, readApi, upgradeChart } from './harness/chart.ts';
+import { addressesIn, installRelease, readApi, upgradeChart } from './harness/chart.ts';
 import { type Json, PodCluster, SLOWLY } from './harness/cluster.ts';
 import { OLD_COMMIT, OLD_IMAGE } from './harness/images.ts';
 import { ADDRESS_RANGES } from './harness/layout.ts';
-import { execute, missingForPods } from './harness/programs.ts';
+import { missingForPods } from './harness/programs.ts';
 import { type PodTraffic, startTraffic } from './harness/traffic.ts';
 import {
   expectNoFailure,
@@ -30,13 +28,6 @@ const SECOND = { name: 'second', first: '10.99.0.200/24', last: '10.99.0.220' };
 const THIRD = { name: 'third', first: '10.99.0.230/24', last: '10.99.0.240' };
 const OBJECTS = ['service/web', 'ingress/web', 'gateway/web'];
 const GATEWAY_API = 'gateway.networking.k8s.io/v1';
-
-async function installOldRelease(cluster: PodCluster): Promise<void> {
-  const [archive, chart] = [join(cluster.directory, 'chart.tar'), 'deploy/helm/flotilla'];
-  await execute(['git', '-C', REPOSITORY, 'archive', '--output', archive, OLD_COMMIT, chart]);
-  await execute(['tar', '-xf', archive, '-C', cluster.directory]);
-  await installChart(cluster, { image: OLD_IMAGE }, join(cluster.directory, chart));
-}
 
 async function exposeApplication(cluster: PodCluster): Promise<void> {
   await deployApplication(cluster, { name: 'web' });
@@ -173,7 +164,7 @@ it('upgrades from 0.3.0 and survives maintenance without a failed request, appli
   logStep('starting');
   await using cluster = await PodCluster.start({ gatewayApi: true });
   logStep('the cluster runs');
-  await Promise.all([installOldRelease(cluster), exposeApplication(cluster)]);
+  await Promise.all([installRelease(cluster, OLD_COMMIT, OLD_IMAGE), exposeApplication(cluster)]);
   const addresses = await Promise.all(OBJECTS.map((object) => waitUntilServed(cluster, object)));
   await waitUntilSpread(cluster);
   logStep('0.3.0 serves');

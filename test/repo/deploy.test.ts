@@ -1,5 +1,6 @@
 /** Static checks of docker-compose.yml and the Dockerfile. The container suite tests that they run. */
 import { describe, expect, test } from 'vitest';
+import { resolveSettings } from '@flotilla/node';
 import { parse } from 'yaml';
 import { filesBelow, packages, read, report } from './workspace.ts';
 
@@ -39,7 +40,7 @@ describe('docker-compose.yml', () => {
     expect(compose.services[name]?.environment?.['FLOTILLA_PUBLISHED_PORTS']).toBe(`808${number}:8080`);
   });
 
-  test.each(nodes)('gives %s a node ID, a volume, a token, a secret and time to drain', (name) => {
+  test.each(nodes)('gives %s a node ID, a volume, a token, a secret, backups and time to drain', (name) => {
     const service = compose.services[name];
     const environment = service?.environment ?? {};
     expect(environment).toMatchObject({ FLOTILLA_NODE_ID: name, FLOTILLA_API_ADVERTISE: `${name}:7400` });
@@ -47,9 +48,11 @@ describe('docker-compose.yml', () => {
     expect(environment['FLOTILLA_API_TOKENS']).toBe('admin:${FLOTILLA_TOKEN:-flotilla-dev}');
     expect(environment['FLOTILLA_CLUSTER_SECRET']).toContain('FLOTILLA_CLUSTER_SECRET');
     expect(service?.volumes).toEqual([`${name}:/var/lib/flotilla`, 'plugins:/etc/flotilla/plugins']);
-    expect(Number.parseInt(service?.stop_grace_period ?? '', 10) * 1000).toBeGreaterThan(
-      Number(environment['FLOTILLA_DRAIN_MS']),
-    );
+    const resolved = resolveSettings({ environment: { FLOTILLA_NODE_ID: name }, flags: {} });
+    const drainMs = Number(environment['FLOTILLA_DRAIN_MS'] ?? (resolved.ok && resolved.settings.drainMs));
+    expect(drainMs).toBe(20_000);
+    expect(Number.parseInt(service?.stop_grace_period ?? '', 10) * 1000).toBeGreaterThan(drainMs);
+    expect(environment['FLOTILLA_BACKUP_DIR']).toBe('/var/lib/flotilla/backups');
   });
 
   test.each(backends)('runs %s as a sample backend on port 9100', (name) => {

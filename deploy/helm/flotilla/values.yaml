@@ -23,6 +23,10 @@ bgp: {}
 # An existing Secret with the keys apiTokens, clusterSecret and key. By default, it has the name of the release.
 secretName: ''
 
+# Encrypts the API and Raft, with a CA that the nodes derive from clusterSecret. It is off if `settings` names TLS files
+# of your own. It cannot be changed later.
+tls: true
+
 # It cannot be changed later.
 controllerName: flotilla.dev/controller
 # Whether Services without a loadBalancerClass are served too.
@@ -53,7 +57,7 @@ apiServer:
 apiPort: 7400
 raftPort: 7500
 
-# Each machine keeps its copy of the log below this directory. It cannot be changed later.
+# Each machine keeps its copy of the log and its daily backups below this directory. It cannot be changed later.
 hostDirectory: /var/lib/flotilla
 
 # The version to which nodes must be able to return, such as 0.5.0: docs/upgrades.md
@@ -63,7 +67,7 @@ holdUpgrade: ''
 settings:
   proxyThreads: 2
 
-# A node needs up to a minute more than the setting drainMs to stop.
+# A node needs up to a minute more than the setting drainMs (20 s) to stop.
 terminationGracePeriodSeconds: 90
 
 priorityClassName: system-cluster-critical

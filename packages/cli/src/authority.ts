@@ -3,7 +3,15 @@
  * certificates. Works on PEM strings only; `files.ts` does the file I/O.
  */
 import 'reflect-metadata';
-import { createPrivateKey, createPublicKey, randomBytes, X509Certificate as NodeCertificate } from 'node:crypto';
+import {
+  createECDH,
+  createPrivateKey,
+  createPublicKey,
+  hash,
+  randomBytes,
+  scryptSync,
+  X509Certificate as NodeCertificate,
+} from 'node:crypto';
 import { isIP } from 'node:net';
 import {
   AuthorityKeyIdentifierExtension,
@@ -19,6 +27,7 @@ import {
   X509Certificate,
   X509CertificateGenerator,
 } from '@peculiar/x509';
+import { parseClusterSecrets } from '@flotilla/shared';
 import { issuerOf, subjectOf } from '@flotilla/shared/runtime';
 
 /** The Web Crypto key pair type, as Node declares it. */
@@ -33,6 +42,10 @@ const EARLIEST_NOW_MS = Date.UTC(2026, 0, 1);
 /** A CA is trusted because it is configured, so a later start date would only make it depend on its creator's clock. */
 const AUTHORITY_START = new Date(0);
 const SERIAL_BYTES = 16;
+/** RFC 5280 gives this date to certificates that do not expire. */
+const NO_EXPIRY = new Date('9999-12-31T23:59:59Z');
+/** All versions must derive the same CA, so these never change. Any client can test guesses against a certificate. */
+const DERIVATION = { salt: 'flotilla cluster CA v1', cost: 16_384, keyBytes: 32, nameChars: 16 };
 
 export interface PemPair {
   readonly certPem: string;
@@ -65,6 +78,69 @@ export async function createAuthority(name: string, days: number): Promise<PemPa
     ],
   });
   return { certPem: pem(certificate), keyPem: await exportKey(keys) };
+}
+
+export interface DerivedAuthority extends PemPair {
+  /** The CAs of all accepted secrets. */
+  readonly trustedPem: string;
+  /** This CA, certified by each of the others. With it, peers and clients that know only a previous secret trust a node. */
+  readonly chainPem: string;
+}
+
+/** Returns the CA of the first secret. Each call signs it again, but its name and key depend only on the secret. */
+export async function deriveAuthority(clusterSecret: string): Promise<DerivedAuthority> {
+  const [first, ...accepted] = parseClusterSecrets(clusterSecret);
+  const own = await deriveIdentity(first.trimEnd());
+  const otherSecrets = new Set(accepted.map((secret) => secret.trimEnd())).difference(new Set([first.trimEnd()]));
+  const others = await Promise.all([...otherSecrets].map(deriveIdentity));
+  const certPem = await certify(own, own);
+  const roots = await Promise.all(others.map((other) => certify(other, other)));
+  const chain = await Promise.all(others.map((other) => certify(own, other)));
+  return { certPem, keyPem: await exportKey(own.keys), trustedPem: certPem + roots.join(''), chainPem: chain.join('') };
+}
+
+interface AuthorityIdentity {
+  readonly name: string;
+  readonly keys: KeyPair;
+}
+
+async function deriveIdentity(secret: string): Promise<AuthorityIdentity> {
+  const scalar = scryptSync(secret, DERIVATION.salt, DERIVATION.keyBytes, { cost: DERIVATION.cost });
+  // A private key must be less than the order of the curve.
+  scalar[0] = (scalar[0] ?? 0) & 0x7f;
+  const curve = createECDH('prime256v1');
+  curve.setPrivateKey(scalar);
+  const point = curve.getPublicKey();
+  const publicKey = await crypto.subtle.importKey('raw', point, ALGORITHM, true, ['verify']);
+  const jwk = {
+    ...(await crypto.subtle.exportKey('jwk', publicKey)),
+    d: scalar.toString('base64url'),
+    key_ops: ['sign'],
+  };
+  const privateKey = await crypto.subtle.importKey('jwk', jwk, ALGORITHM, true, ['sign']);
+  const name = `Flotilla ${hash('sha256', point).slice(0, DERIVATION.nameChars)}`;
+  return { name, keys: { publicKey, privateKey } };
+}
+
+async function certify(subject: AuthorityIdentity, issuer: AuthorityIdentity): Promise<string> {
+  const certificate = await X509CertificateGenerator.create({
+    serialNumber: serialNumber(),
+    subject: [{ CN: [subject.name] }],
+    issuer: [{ CN: [issuer.name] }],
+    notBefore: AUTHORITY_START,
+    notAfter: NO_EXPIRY,
+    signingAlgorithm: ALGORITHM,
+    publicKey: subject.keys.publicKey,
+    signingKey: issuer.keys.privateKey,
+    extensions: [
+      // A path length of 1 allows for the CA of the next secret.
+      new BasicConstraintsExtension(true, 1, true),
+      new KeyUsagesExtension(KeyUsageFlags.keyCertSign | KeyUsageFlags.cRLSign, true),
+      await SubjectKeyIdentifierExtension.create(subject.keys.publicKey),
+      await AuthorityKeyIdentifierExtension.create(issuer.keys.publicKey),
+    ],
+  });
+  return pem(certificate);
 }
 
 /**

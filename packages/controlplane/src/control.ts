@@ -8,17 +8,24 @@
  */
 import { hostname } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { Server as TlsServer } from 'node:tls';
 import type { MessagePort } from 'node:worker_threads';
 import { RaftError } from '@flotilla/raft';
 import { type CertificateSpec, errorText, EXIT, formatHostPort, type NodeCondition } from '@flotilla/shared';
-import { type Logger, reportBug } from '@flotilla/shared/runtime';
+import { admitPlaintext, type Logger, reportBug } from '@flotilla/shared/runtime';
 import type { FastifyInstance } from 'fastify';
 import { Authenticator } from './api/auth.ts';
 import { coreRoutes } from './api/routes/index.ts';
 import { createServer, type CallRecord, renewCertificate } from './api/server.ts';
 import { FEATURES } from './features/index.ts';
 import { WatchHub } from './host/watch-hub.ts';
-import { API_CLOSE_MS, CLOSE_AFTER_DRAIN_MS, EXPIRY_WARN_EVERY_MS, THREAD_REPORT_TIMEOUT_MS } from './limits.ts';
+import {
+  API_CLOSE_MS,
+  CLOSE_AFTER_DRAIN_MS,
+  EXPIRY_WARN_EVERY_MS,
+  PLAINTEXT_LINGER_MS,
+  THREAD_REPORT_TIMEOUT_MS,
+} from './limits.ts';
 import { ControlMetrics } from './metrics/control-metrics.ts';
 import { Boot } from './node/boot.ts';
 import type { FeatureHooks } from './node/feature-hooks.ts';
@@ -26,6 +33,7 @@ import type { NodeServices } from './node/feature.ts';
 import { FullDisk } from './node/full-disk.ts';
 import { Member } from './node/member.ts';
 import { createNodeServices } from './node/node-context.ts';
+import { PlaintextPolicy } from './node/plaintext-policy.ts';
 import { whenAddressExists } from './node/when-address-exists.ts';
 import type { ControlHandle, ControlLinks, ControlSettings, Credentials } from './ports.ts';
 import { Publisher } from './publish/publisher.ts';
@@ -33,6 +41,7 @@ import { underscoreHeaderLog } from './publish/underscore-header-log.ts';
 import { NodeIdentity } from './rpc/node-identity.ts';
 import { certificateWarnings, CredentialStore } from './secrets/credential-store.ts';
 import { type Sealing, sealingOf } from './secrets/seal-draft.ts';
+import { clusterLevel } from './state-machine/index.ts';
 import { EventList } from './views/events.ts';
 
 export async function startControl(
@@ -58,6 +67,7 @@ class Control implements ControlHandle {
   readonly #publisher: Publisher;
   readonly #node: NodeServices;
   readonly #features: readonly FeatureHooks[];
+  readonly #plaintext: PlaintextPolicy;
   readonly #boot: Boot;
   readonly #fullDisk: FullDisk;
   #member: Member | null = null;
@@ -86,8 +96,10 @@ class Control implements ControlHandle {
       onUnderscoreHeader: underscoreHeaderLog(log),
       onPropagated: (seconds) => this.#metrics.propagated(seconds),
     });
+    this.#plaintext = new PlaintextPolicy(settings, log);
     this.#boot = new Boot(settings, {
       log,
+      plaintext: this.#plaintext,
       metrics: this.#metrics.raft,
       onFatal: (error) => this.#fatal(error),
       activeIndex: () => this.#publisher.followedIndex(THREAD_REPORT_TIMEOUT_MS),
@@ -111,6 +123,7 @@ class Control implements ControlHandle {
       progress: () => this.#boot.progress,
       unformed: () => this.#boot.unformed,
       fullDisk: () => this.#fullDisk.text,
+      allowsPlaintext: () => this.#plaintext.isAllowed,
     });
     this.#features = FEATURES.map((feature) => feature(this.#node));
   }
@@ -141,6 +154,7 @@ class Control implements ControlHandle {
       for (const feature of this.#features) feature.routes?.(app);
     };
     const server = (this.#server = createServer(options, addRoutes));
+    this.#admitPlaintext(server);
     this.#node.peerLinks.listen(server.server);
     await whenAddressExists(
       () => server.listen({ host: apiListen.host, port: apiListen.port }),
@@ -192,12 +206,22 @@ class Control implements ControlHandle {
     return this.#closed;
   }
 
+  #admitPlaintext({ server }: FastifyInstance): void {
+    if (!(server instanceof TlsServer)) return;
+    const closeAdmitted = admitPlaintext(server, () => this.#plaintext.isAllowed);
+    this.#plaintext.onChange((isAllowed) => {
+      if (!isAllowed) setTimeout(closeAdmitted, PLAINTEXT_LINGER_MS).unref();
+    });
+  }
+
   async #open(api: string): Promise<void> {
     const opened = await this.#boot.open(api);
     // The node was closed during startup. Boot has already closed the store, and nothing else was started.
     if (opened === null) return;
     // The node began to stop just as the store was opened, so there is no need to read the state.
     if (this.#node.gate.stopping) return opened.raft.close({ transfer: false });
+    const { machine } = opened;
+    if (this.#plaintext.isAllowed) machine.onApplied(() => this.#plaintext.onClusterLevel(clusterLevel(machine.state)));
     this.#member = new Member({
       ...opened,
       api,

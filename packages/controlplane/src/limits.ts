@@ -115,6 +115,8 @@ export const SHARE_FIRST_SAMPLE_MS = 250;
 export const API_CLOSE_MS = 1_000;
 /** The time to transfer leadership and close the log if open connections have used up the drain deadline. */
 export const CLOSE_AFTER_DRAIN_MS = 2_000;
+/** Once the API requires TLS, connections without it get this long. One of them may wait for `upgrade finish`. */
+export const PLAINTEXT_LINGER_MS = 3_000;
 export const JOIN_RETRY_MS = 1_000;
 /** Timeout for a request to another node's API. */
 export const NODE_CALL_TIMEOUT_MS = 6_000;

@@ -67,6 +67,8 @@ export interface Credentials {
   /** CA for the APIs of other nodes. If null, the cluster's CA and the CAs that Node.js trusts are used. */
   readonly apiTlsCa?: string | null;
   readonly authority?: Authority | null;
+  /** True if the CA of `raftTls` and `apiTls` is derived from the cluster secret. */
+  readonly tlsFromSecret?: boolean;
   /** Keys that encrypt private keys and secrets at rest: 32 bytes each in hex, newest first. */
   readonly keys?: readonly string[];
   /** Authenticates nodes to each other, in the form that `parseClusterSecrets` reads. '' if not set. */

@@ -1,5 +1,6 @@
 /** The node process that `flotilla node` runs: settings, supervisor and signal handling. */
 export { runNode } from './run-node.ts';
+export type { Issuer } from './own-certificate.ts';
 export { checkDocument, type DocumentCheck } from './check-document.ts';
 export { checkIngresses } from '@flotilla/kubernetes';
 export { readPidFile, removePidFile, writePidFile } from './pid-file.ts';

@@ -10,7 +10,7 @@ export const RESTART_HEALTHY_AFTER_MS = 30_000;
 export const LOADING_MAX_MS = 10_000;
 
 /** The default time that open requests get to finish when the node stops. */
-export const DRAIN_DEFAULT_MS = 4_000;
+export const DRAIN_DEFAULT_MS = 20_000;
 export const DRAIN_MAX_MS = 3_600_000;
 /** The default time after which an unreachable member of a cluster with an external store is removed. */
 export const FORGET_AFTER_DEFAULT_MS = 3_600_000;

@@ -5,7 +5,7 @@ import type { Logger } from '@flotilla/shared/runtime';
 import { replacementError } from './certificate-replacement.ts';
 import { storeError } from './data-dir.ts';
 import { listenErrors } from './listen-check.ts';
-import { type IssueCertificate, withOwnCertificate } from './own-certificate.ts';
+import { type Issuer, issuesOwnCertificate, publishAuthority, withOwnCertificate } from './own-certificate.ts';
 import type { ServiceManager } from './service-manager/index.ts';
 import { type NodeSettings, renewalError, type ResolvedSettings, warnOfMalformedTokens } from './settings/index.ts';
 import type { Supervisor } from './supervisor/index.ts';
@@ -18,7 +18,7 @@ interface ReloaderOptions {
   readonly supervisor: Pick<Supervisor, 'settings' | 'renew'>;
   readonly log: Logger;
   readonly manager: ServiceManager | null;
-  readonly issue: IssueCertificate | undefined;
+  readonly issuer: Issuer | undefined;
   readonly read: ReadSettings;
 }
 
@@ -62,16 +62,17 @@ export class Reloader {
       else warnOfMalformedTokens(next.apiTokens, log);
       if (manager === null) apply();
       else manager.reload(apply);
+      void publishAuthority(next, log);
     });
   }
 
-  /** Issues a new certificate if the node has the key of the CA. Resolves with false after an error. */
+  /** Issues a new certificate if the node issues its own. Resolves with false after an error. */
   renewCertificate(): Promise<boolean> {
-    const { supervisor, issue, log } = this.#options;
+    const { supervisor, issuer, log } = this.#options;
     return this.#inOrder(async () => {
       try {
-        if (supervisor.settings.authority !== null)
-          supervisor.renew(await withOwnCertificate(supervisor.settings, issue));
+        if (issuesOwnCertificate(supervisor.settings))
+          supervisor.renew(await withOwnCertificate(supervisor.settings, issuer));
         return true;
       } catch (error) {
         log.error(`cannot renew the certificate of this node: ${errorText(error)}`);
@@ -90,7 +91,7 @@ export class Reloader {
     }
     if (!resolved.ok) return { settings: null, errors: resolved.errors.map(publicText), changed: [] };
     const { settings } = resolved;
-    const ignored = settings.authority === null ? NOT_COMPARED : [...NOT_COMPARED, 'tls', 'apiTls'];
+    const ignored = issuesOwnCertificate(settings) ? [...NOT_COMPARED, 'tls', 'apiTls'] : NOT_COMPARED;
     const changed = (Object.keys(settings) as (keyof NodeSettings)[]).filter(
       (key) => !ignored.includes(key) && !isDeepStrictEqual(settings[key], running[key]),
     );
@@ -111,11 +112,11 @@ export class Reloader {
   }
 
   async #load(): Promise<NodeSettings> {
-    const { supervisor, issue, read } = this.#options;
+    const { supervisor, issuer, read } = this.#options;
     const resolved = read();
     if (!resolved.ok)
       throw new Error(`invalid settings: ${resolved.errors.map(publicText).join('; ')}`, { cause: resolved.errors });
-    const after = await withOwnCertificate(resolved.settings, issue, supervisor.settings);
+    const after = await withOwnCertificate(resolved.settings, issuer, supervisor.settings);
     const error =
       transitionError(supervisor.settings, after) ??
       renewalError(after) ??
@@ -130,11 +131,12 @@ const publicText = ({ path, message }: ErrorDetail): string =>
   `${path}: ${message.replace(/:?\n[^]*/, '').replaceAll(/\/\/\S*@/g, '//')}`;
 
 function withCredentials(before: NodeSettings, after: NodeSettings): NodeSettings {
-  const { apiTokens, tls, apiTls, apiTlsCa, authority, keys, credentialSources, joinToken } = after;
+  const { apiTokens, apiTlsCa, authority, keys, credentialSources, joinToken } = after;
   const secretsOf = ({ clusterSecret }: NodeSettings): string[] => parseClusterSecrets(clusterSecret ?? '');
   // A node that shares no secret with its peers would lose all connections to them.
   const overlaps = secretsOf(after).some((secret) => secretsOf(before).includes(secret));
   const withSecret = overlaps ? after : before;
+  const { tls, apiTls } = after.tlsFromSecret ? withSecret : after;
   const removed = before.removedCredentials ?? { keys: [], secrets: [] };
   const without = (all: readonly string[], kept: readonly string[]): string[] =>
     all.filter((each) => !kept.includes(each));
@@ -166,6 +168,7 @@ function withCredentials(before: NodeSettings, after: NodeSettings): NodeSetting
 function transitionError(before: NodeSettings, after: NodeSettings): string | null {
   if (before.apiTokens.length > 0 && after.apiTokens.length === 0)
     return 'the new settings have no API token; to allow access without a token, restart the node';
+  if (before.tlsFromSecret !== after.tlsFromSecret) return 'to turn tlsFromSecret on or off, restart the node';
   for (const [key, what] of [
     ['tls', 'TLS between nodes'],
     ['apiTls', 'TLS of the API'],

@@ -9,7 +9,7 @@ import { escapeControlCharacters, EXIT, errorText } from '@flotilla/shared';
 import { createLogger, type Logger } from '@flotilla/shared/runtime';
 import { disabledFeatures } from './disabled-features.ts';
 import { dataDirError, tightenDataDir } from './data-dir.ts';
-import { type IssueCertificate, renewDaily, withOwnCertificate } from './own-certificate.ts';
+import { type Issuer, publishAuthority, renewDaily, withOwnCertificate } from './own-certificate.ts';
 import { removePidFile, writePidFile } from './pid-file.ts';
 import { type ReadSettings, Reloader } from './reloader.ts';
 import { CONTROL_CLOSE_MS, STOP_GRACE_MS, WITHDRAW_MAX_MS } from './limits.ts';
@@ -24,25 +24,18 @@ const OWNER_ONLY_MASK = 0o077;
 const IS_INTERACTIVE = isatty(1) && process.pid !== 1 && process.ppid !== 1;
 
 /** Resolves with the exit code. `reload` is called on SIGHUP to read the settings again. */
-export async function runNode(
-  settings: NodeSettings,
-  reload?: ReadSettings,
-  issue?: IssueCertificate,
-): Promise<number> {
+export async function runNode(settings: NodeSettings, reload?: ReadSettings, issuer?: Issuer): Promise<number> {
   const error = dataDirError(settings.dataDir);
-  if (error === null) return superviseUntilStopped(await withOwnCertificate(settings, issue), reload, issue);
+  if (error === null) return superviseUntilStopped(await withOwnCertificate(settings, issuer), reload, issuer);
   process.stderr.write(`flotilla: ${error}\n`);
   return EXIT.disk;
 }
 
-function superviseUntilStopped(
-  settings: NodeSettings,
-  reload?: ReadSettings,
-  issue?: IssueCertificate,
-): Promise<number> {
+function superviseUntilStopped(settings: NodeSettings, reload?: ReadSettings, issuer?: Issuer): Promise<number> {
   const log = createLogger({ level: settings.logLevel, nodeId: settings.nodeId, thread: 'main' });
   logStart(settings, log);
   restrictPermissions(settings, log);
+  void publishAuthority(settings, log);
   warnOfMalformedTokens(settings.apiTokens, log);
   const manager = serviceManagerOf(process.env, log);
   const stopMaxMs = settings.drainMs + WITHDRAW_MAX_MS + CONTROL_CLOSE_MS + STOP_GRACE_MS;
@@ -90,7 +83,7 @@ function superviseUntilStopped(
       supervisor,
       log,
       manager,
-      issue,
+      issuer,
       read: reload ?? (() => ({ ok: true, settings })),
     });
     const stopRenewing = renewDaily(() => reloader.renewCertificate());

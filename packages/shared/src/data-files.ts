@@ -11,6 +11,10 @@ export const DATA_FILES = {
   outage: 'outage',
   /** The ports of virtual addresses that this node has reached on another one. */
   visited: 'visited',
+  /** The CAs of a node with `tlsFromSecret`, for clients of its API. */
+  apiCa: 'api-ca.pem',
+  /** Exists once a node with `tlsFromSecret` refuses connections without TLS. */
+  tlsOnly: 'tls-only',
   /** Written by `flotilla restore`, and turned into a store at the next start. */
   restored: 'restored-state',
   /** Contains the reason why the node must not start. It is inside the store, so that it is moved away with it. */

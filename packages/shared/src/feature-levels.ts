@@ -281,8 +281,13 @@ export const FEATURE_LEVELS = [
       coveredNames: 'A name that a wildcard of its certificate covers causes no warning about its challenge.',
       outagePages: 'A rollback keeps the cached pages of a pool whose backends are all down.',
     },
-    shims: [],
-    fallbacks: [],
+    shims: ['shared/src/runtime/plaintext-gate.ts'],
+    fallbacks: [
+      'cli/src/helm/machines.ts',
+      'cli/src/helm/release.ts',
+      'cli/src/helm/start.ts',
+      'raft/src/transport/outgoing.ts',
+    ],
   },
   {
     level: 12,
@@ -290,6 +295,7 @@ export const FEATURE_LEVELS = [
     commit: null,
     features: {
       loginDecisions: 'A new or changed `jwt` or `oidc` filter must state whom it admits.',
+      tlsFromSecret: 'A node with `tlsFromSecret` refuses connections without TLS.',
     },
     shims: [],
     fallbacks: [],

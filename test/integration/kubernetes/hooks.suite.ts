@@ -51,6 +51,19 @@ describe('the hooks of the chart', () => {
     expect(objects.find(({ kind }) => kind === 'ConfigMap').data['initial-config']).toContain('addressRanges: []');
   });
 
+  it.for([
+    [{}, 'true', 'HTTPS'],
+    [{ tls: null }, 'true', 'HTTPS'],
+    [{ tls: false }, 'false', 'HTTP'],
+    [{ settings: { tlsCa: '/var/lib/flotilla/ca.pem' } }, 'false', 'HTTP'],
+  ] as const)('renders the values %j with TLS from the secret set to %s', async ([values, value, scheme]) => {
+    const objects = await renderChart(values);
+    const [container] = objects.find(({ kind }) => kind === 'StatefulSet').spec.template.spec.containers;
+    expect(container.env).toContainEqual({ name: 'FLOTILLA_TLS_FROM_SECRET', value });
+    for (const probe of ['startupProbe', 'livenessProbe', 'readinessProbe'])
+      expect(container[probe].httpGet.scheme).toBe(scheme);
+  });
+
   it('refuses another hostDirectory even if the nodes reject the token', async () => {
     const { server } = sharedKubernetes();
     await using api = await PodServer.start('10.244.77.1');

@@ -1,11 +1,13 @@
 /** Installs the Helm chart as docs/kubernetes.md describes, as the release `flotilla` in the namespace `flotilla`. */
 import { randomBytes } from 'node:crypto';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { waitFor } from '@flotilla/shared/testing';
 import { REPOSITORY } from '../../harness/process.ts';
 import { type Json, type PodCluster, SLOWLY } from './cluster.ts';
 import { IMAGE } from './images.ts';
 import { ADDRESS_RANGES, ALL_WORKERS, WORKERS } from './layout.ts';
+import { execute } from './programs.ts';
 
 const CHART = join(REPOSITORY, 'deploy/helm/flotilla');
 const NAMESPACE = 'flotilla';
@@ -29,6 +31,17 @@ export async function installChart(cluster: PodCluster, values: object = {}, cha
   );
   await upgradeChart(cluster, values, { chart });
 }
+
+/** Installs the chart of an earlier release. */
+export async function installRelease(cluster: PodCluster, commit: string, image: string): Promise<void> {
+  const [archive, chart] = [join(cluster.directory, 'chart.tar'), 'deploy/helm/flotilla'];
+  await execute(['git', '-C', REPOSITORY, 'archive', '--output', archive, commit, chart]);
+  await execute(['tar', '-xf', archive, '-C', cluster.directory]);
+  await installChart(cluster, { image }, join(cluster.directory, chart));
+}
+
+export const dataDirOf = (cluster: PodCluster, machine: string): string =>
+  join(cluster.directory, machine, 'lib/flotilla/flotilla');
 
 /** Runs `helm upgrade --install`, and waits until all pods are replaced and ready. Earlier values are not reused. */
 export async function upgradeChart(
@@ -55,10 +68,12 @@ export async function waitForChart(cluster: PodCluster): Promise<void> {
   await cluster.kubectl('-n', NAMESPACE, 'rollout', 'status', 'statefulset/flotilla', '--timeout=240s');
 }
 
-/** Returns the body of a GET request to Flotilla's API on a machine. */
+/** Returns the body of a GET request to Flotilla's API on a machine. Earlier releases write no CA, and have no TLS. */
 export async function readApi(cluster: PodCluster, path: string, machine = 'worker-1'): Promise<Json> {
-  const url = `http://${ALL_WORKERS.find(({ name }) => name === machine)?.addresses[0]}:7400${path}`;
-  return JSON.parse(await curl(cluster, url, '--header', `authorization: Bearer ${TOKEN}`));
+  const ca = join(dataDirOf(cluster, machine), 'api-ca.pem');
+  const [scheme, ...options] = existsSync(ca) ? ['https', '--cacert', ca] : ['http'];
+  const url = `${scheme}://${ALL_WORKERS.find(({ name }) => name === machine)?.addresses[0]}:7400${path}`;
+  return JSON.parse(await curl(cluster, url, ...options, '--header', `authorization: Bearer ${TOKEN}`));
 }
 
 /** Returns the body of a response, and fails unless its status is below 400. */

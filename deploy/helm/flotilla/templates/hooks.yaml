@@ -12,6 +12,7 @@
   "addressRanges" (.Values.addressRanges | default list)
   "bgp" (.Values.bgp | default dict)
   "controllerName" (dig "kubernetesController" .Values.controllerName (.Values.settings | default dict))
+  "tls" (eq (include "flotilla.tls" .) "true")
   "dataDirectory" (printf "%s/%s" .Values.hostDirectory .Release.Name) }}
 {{- $pod := (include (print .Template.BasePath "/statefulset.yaml") . | fromYaml).spec.template.spec }}
 {{- $hooks := dict "check" "pre-upgrade,pre-rollback" "apply" "post-install,post-upgrade,post-rollback" "uninstall" "pre-delete" }}
@@ -92,6 +93,8 @@ spec:
           env:
             - name: FLOTILLA_API_TOKENS
               valueFrom: { secretKeyRef: { name: {{ $.Values.secretName | default $.Release.Name }}, key: apiTokens, optional: true } }
+            - name: FLOTILLA_CLUSTER_SECRET
+              valueFrom: { secretKeyRef: { name: {{ $.Values.secretName | default $.Release.Name }}, key: clusterSecret, optional: true } }
             {{- if $.Values.apiServer.host }}
             - { name: KUBERNETES_SERVICE_HOST, value: {{ quote $.Values.apiServer.host }} }
             - { name: KUBERNETES_SERVICE_PORT, value: {{ quote $.Values.apiServer.port }} }

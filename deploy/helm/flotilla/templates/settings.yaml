@@ -27,6 +27,7 @@ data:
     "raftListen" (include "flotilla.endpoint" (list $address $.Values.raftPort))
     "peers" $peers
     "initialConfig" "/etc/flotilla/initial-config"
+    "backupDir" "/var/lib/flotilla/backups"
     "kubernetesInCluster" true
     "kubernetesController" $.Values.controllerName
     "kubernetesDefault" $.Values.defaultLoadBalancer

@@ -1,4 +1,6 @@
 {{- $secret := .Values.secretName | default .Release.Name }}
+{{- $tls := include "flotilla.tls" . }}
+{{- $scheme := eq $tls "true" | ternary "HTTPS" "HTTP" }}
 {{- $configMap := include (print .Template.BasePath "/settings.yaml") . | fromYaml }}
 {{- /* These are the settings that all machines share. */}}
 {{- $settings := omit (get $configMap.data (printf "%s.yaml" (keys .Values.machines | sortAlpha | first)) | fromYaml) "nodeId" "apiListen" "raftListen" "peers" }}
@@ -23,6 +25,7 @@ spec:
         # A hook applies the address ranges and the machines, without a restart.
         checksum/settings: {{ list $settings .Values.settings | toYaml | sha256sum }}
         flotilla.dev/machines: {{ toJson .Values.machines | quote }}
+        flotilla.dev/tls: {{ quote $tls }}
     spec:
       serviceAccountName: {{ .Release.Name }}
       terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds | default 90 }}
@@ -56,14 +59,14 @@ spec:
           env:
             - name: MACHINE
               valueFrom: { fieldRef: { fieldPath: spec.nodeName } }
-            - name: MACHINE_IP
-              valueFrom: { fieldRef: { fieldPath: status.hostIP } }
             - name: FLOTILLA_API_TOKENS
               valueFrom: { secretKeyRef: { name: {{ $secret }}, key: apiTokens } }
             - name: FLOTILLA_CLUSTER_SECRET
               valueFrom: { secretKeyRef: { name: {{ $secret }}, key: clusterSecret } }
             - name: FLOTILLA_KEY
               valueFrom: { secretKeyRef: { name: {{ $secret }}, key: key } }
+            # In the ConfigMap, this would keep a pod of the previous version from restarting during an upgrade.
+            - { name: FLOTILLA_TLS_FROM_SECRET, value: {{ quote $tls }} }
             {{- with .Values.holdUpgrade }}
             - { name: FLOTILLA_HOLD_UPGRADE, value: {{ quote . }} }
             {{- end }}
@@ -75,24 +78,16 @@ spec:
             - { name: api, containerPort: {{ .Values.apiPort }}, hostPort: {{ .Values.apiPort }} }
             - { name: raft, containerPort: {{ .Values.raftPort }}, hostPort: {{ .Values.raftPort }} }
           startupProbe:
-            httpGet: { path: /live, port: api }
+            httpGet: { path: /live, port: api, scheme: {{ $scheme }} }
             periodSeconds: 1
             failureThreshold: 300
           livenessProbe:
-            httpGet: { path: /live, port: api }
+            httpGet: { path: /live, port: api, scheme: {{ $scheme }} }
             timeoutSeconds: 5
             failureThreshold: 6
-          # The status of /ready is 503 until there is something to serve, which would block installations and upgrades.
-          # The image has no curl, and starting Node.js for each probe would take more CPU time than an idle node does.
+          # Without the parameter, the status is 503 until there is something to serve, which would block installations.
           readinessProbe:
-            exec:
-              command:
-                - bash
-                - -c
-                - >-
-                  exec 3<>"/dev/tcp/$MACHINE_IP/{{ .Values.apiPort }}" &&
-                  printf 'GET /ready HTTP/1.0\r\n\r\n' >&3 &&
-                  grep -Eq '"(ready|operational)": ?true' <&3
+            httpGet: { path: '/ready?operational=true', port: api, scheme: {{ $scheme }} }
             periodSeconds: 3
             timeoutSeconds: 5
           terminationMessagePolicy: FallbackToLogsOnError

@@ -15,6 +15,13 @@ it('uses the address and the plain admin tokens of the node, and prefers its fla
   expect(findContainerNode([...NODE, '--api-listen=[::]:81'], environment)?.server.href).toBe('http://[::1]:81/');
 });
 
+it('uses TLS and the CA in the data directory if the node derives it from the secret', () => {
+  const environment = { FLOTILLA_DATA_DIR: '/data', FLOTILLA_TLS_FROM_SECRET: 'false' };
+  expect(findContainerNode(NODE, environment)?.server.protocol).toBe('http:');
+  const { server, caFile } = findContainerNode([...NODE, '--tls-from-secret'], environment)!;
+  expect([server.protocol, caFile]).toEqual(['https:', '/data/api-ca.pem']);
+});
+
 it('finds no node if the first process is another command or another program', () => {
   expect(findContainerNode([...NODE.slice(0, -1), 'backend'], {})).toBeNull();
   expect(findContainerNode(['node', 'server.js'], {})).toBeNull();

@@ -2,8 +2,8 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { collectSettings, flagName, SETTING_KEYS } from '@flotilla/node';
-import { formatHostPort, parseHostPort } from '@flotilla/shared';
+import { collectSettings, flagName, isOn, isSwitch, SETTING_KEYS, type SettingKey } from '@flotilla/node';
+import { DATA_FILES, formatHostPort, parseHostPort } from '@flotilla/shared';
 import {
   adminTokensInLines,
   adminTokensInList,
@@ -37,7 +37,9 @@ export function findContainerNode(
     const at = words.findIndex((word) => word === flag || word.startsWith(`${flag}=`));
     return words[at] === flag ? words[at + 1] : words[at]?.slice(flag.length + 1);
   };
-  const flags = Object.fromEntries(SETTING_KEYS.map((key) => [key, valueOf(flagName(key))]));
+  const flagOf = (key: SettingKey) =>
+    isSwitch(key) ? words.includes(flagName(key)) || undefined : valueOf(flagName(key));
+  const flags = Object.fromEntries(SETTING_KEYS.map((key) => [key, flagOf(key)]));
   return nodeWith({ file: valueOf('--config'), environment, flags });
 }
 
@@ -52,12 +54,14 @@ function nodeWith(sources: Parameters<typeof collectSettings>[0]): ContainerNode
   const given = collectSettings(sources, []);
   const address = parseHostPort(given.apiListen?.text ?? API_LISTEN_DEFAULT);
   if (address === null) return null;
-  const scheme = (given.apiTlsCert ?? given.tlsCaKey) === undefined ? 'http' : 'https';
+  const dataDir = given.dataDir?.text ?? join('.flotilla', given.nodeId?.text ?? '');
+  const derivedCa = isOn(given.tlsFromSecret?.text) ? join(dataDir, DATA_FILES.apiCa) : undefined;
+  const scheme = (derivedCa ?? given.apiTlsCert ?? given.tlsCaKey) === undefined ? 'http' : 'https';
   const host = LOOPBACK_FOR_WILDCARD[address.host] ?? address.host;
   const server = URL.parse(`${scheme}://${formatHostPort({ host, port: address.port })}`);
   const lines = () => (given.apiTokensFile === undefined ? '' : readOrEmpty(given.apiTokensFile.text));
   const tokens = () => [...adminTokensInList(given.apiTokens?.text), ...adminTokensInLines(lines())];
-  return server && { server, caFile: (given.apiTlsCa ?? given.tlsCa)?.text, tokens };
+  return server && { server, caFile: derivedCa ?? (given.apiTlsCa ?? given.tlsCa)?.text, tokens };
 }
 
 function readOrEmpty(file: string): string {

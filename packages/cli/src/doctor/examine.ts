@@ -42,9 +42,9 @@ export function readLocalNode(config: string | undefined): LocalNode {
 }
 
 /** The URL at which this machine reaches the API of its own node. */
-export function apiUrlOf({ apiListen, apiAdvertise, apiTls, authority }: NodeSettings): string {
+export function apiUrlOf({ apiListen, apiAdvertise, apiTls, authority, tlsFromSecret }: NodeSettings): string {
   const address = isWildcard(apiListen.host) ? (apiAdvertise ?? apiListen) : apiListen;
-  return `${apiTls === null && authority === null ? 'http' : 'https'}://${formatHostPort(address)}`;
+  return `${apiTls === null && authority === null && !tlsFromSecret ? 'http' : 'https'}://${formatHostPort(address)}`;
 }
 
 /** `local` is null if the user named a server, which may be on another machine. */

@@ -24,6 +24,7 @@ import {
 import { readMembers, removeMember } from './members.ts';
 import { eventually, Refusal } from './retry.ts';
 import {
+  hasTls,
   installedValues,
   isManagedByHelm,
   isReady,
@@ -129,6 +130,8 @@ export async function checkMachines(release: Release, set: StatefulSet): Promise
     throw refusal('the nodes accept no admin token in plain text from apiTokens in the Secret');
   if (found.members?.some(({ version }) => STOPS_ABRUPTLY.test(version)))
     throw refusal('a member runs version 0.3.0. Upgrade with the same machines first');
+  if (release.tls && pods.some((pod) => isReady(pod) && !hasTls(pod)))
+    throw refusal('a new machine cannot join nodes without TLS. Upgrade with the same machines first');
   const isFormed =
     found.members !== null || pods.some(isReady) || (await readMembers(serversOf(pods), 'local')).members !== null;
   const obstacle = obstacleOf(situation, isFormed);

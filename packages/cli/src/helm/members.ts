@@ -7,20 +7,21 @@ import { clientFor } from './release.ts';
 const READ_MAX_MS = 5_000;
 
 export interface Membership {
-  /** The API address of the member that has responded. */
+  /** The API URL of the member that has responded. */
   readonly server: string;
   readonly client: ApiClient;
   readonly members: readonly MemberStatus[];
 }
 
 /** Returns the first response. If there is none in time, returns the errors so far. */
-export function readMembers(
+export async function readMembers(
   servers: readonly string[],
   consistency: 'linearizable' | 'local' = 'linearizable',
 ): Promise<Membership | { readonly members: null; readonly errors: readonly unknown[] }> {
   const errors: unknown[] = [];
-  const read = async (server: string): Promise<Membership> => {
-    const client = clientFor([server]);
+  // Creating the first client takes time, which must not count as that of the members.
+  const clients = await Promise.all(servers.map(async (server) => ({ server, client: await clientFor([server]) })));
+  const read = async ({ server, client }: Omit<Membership, 'members'>): Promise<Membership> => {
     try {
       const { items } = await client.once('GET /v1/members', { query: { consistency }, repeatAfterMs: READ_MAX_MS });
       return { server, client, members: items };
@@ -31,7 +32,7 @@ export function readMembers(
   };
   const failure = { members: null, errors };
   return Promise.race([
-    Promise.any(servers.map(read)).catch(() => failure),
+    Promise.any(clients.map(read)).catch(() => failure),
     sleep(READ_MAX_MS, failure, { ref: false }),
   ]);
 }

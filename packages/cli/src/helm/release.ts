@@ -1,11 +1,14 @@
 /** The Helm release as the hooks see it: the values that it should have, and the objects that it has now. */
 import { parse } from 'yaml';
-import { formatHostPort, parseHostPort } from '@flotilla/shared';
+import { formatHostPort, type HostPort, parseHostPort } from '@flotilla/shared';
 import { ApiClient } from '../client/index.ts';
 import { adminTokensInList } from '../command-base/index.ts';
 import { getObject, listObjects, type Metadata } from './kubernetes.ts';
+import { Refusal } from './retry.ts';
 
 export const SETTINGS_SUFFIX = '.yaml';
+/** `true` or `false`. The pods of charts up to 0.9.0 lack it, and have no TLS. */
+export const TLS_ANNOTATION = 'flotilla.dev/tls';
 export const REVISION_LABEL = 'controller-revision-hash';
 
 /** Written by templates/hooks.yaml of the chart. */
@@ -21,6 +24,7 @@ export interface Release {
   readonly bgp: object;
   readonly controllerName: string;
   readonly dataDirectory: string;
+  readonly tls: boolean;
 }
 
 /** The settings file of a machine, as templates/settings.yaml writes it. */
@@ -47,6 +51,7 @@ export interface StatefulSet {
     readonly replicas: number;
     readonly updateStrategy: { readonly rollingUpdate?: { readonly partition?: number } };
     readonly template: {
+      readonly metadata: Pick<Metadata, 'annotations'>;
       readonly spec: {
         readonly volumes: readonly { readonly name: string; readonly hostPath?: { readonly path: string } }[];
       };
@@ -134,17 +139,36 @@ export const reportsReady = ({ status: { conditions = [] } }: Pod | KubernetesNo
 
 export const isReady = (pod: Pod): boolean => pod.metadata.deletionTimestamp === undefined && reportsReady(pod);
 
-/** Returns the API addresses of pods. The values may name a port that they lack. */
+export const hasTls = ({ metadata }: Pod): boolean => metadata.annotations?.[TLS_ANNOTATION] === 'true';
+
+export const apiUrl = (address: HostPort, isTls: boolean): string =>
+  `${isTls ? 'https' : 'http'}://${formatHostPort(address)}`;
+
+/** Returns the API URLs of pods. The values may name a port or a scheme that they lack. */
 export const serversOf = (pods: readonly Pod[]): string[] =>
-  pods.flatMap(({ spec, status: { hostIP: host } }) => {
+  pods.flatMap((pod) => {
+    const { spec, status } = pod;
+    const host = status.hostIP;
     const api = spec.containers.flatMap(({ ports = [] }) => ports).find(({ name }) => name === 'api');
-    return host === undefined || api === undefined ? [] : formatHostPort({ host, port: api.containerPort });
+    return host === undefined || api === undefined ? [] : apiUrl({ host, port: api.containerPort }, hasTls(pod));
   });
 
-export function clientFor(servers: readonly string[]): ApiClient {
+let trustedPem: Promise<string> | undefined;
+
+/** The nodes derive their CA from the same Secret. */
+async function deriveTrust(): Promise<string> {
+  const secret = process.env['FLOTILLA_CLUSTER_SECRET'] ?? '';
+  // Anyone could derive the CA of an empty secret.
+  if (secret.trim() === '') throw new Refusal('the Secret has no clusterSecret, from which the CA is derived');
+  const { deriveAuthority } = await import('../authority.ts');
+  return (await deriveAuthority(secret)).trustedPem;
+}
+
+export async function clientFor(servers: readonly string[]): Promise<ApiClient> {
   const [token = null] = adminTokensInList(process.env['FLOTILLA_API_TOKENS']);
-  // The chart sets the API up without TLS.
-  return new ApiClient({ servers: servers.map((server) => new URL(`http://${server}`)), token });
+  const urls = servers.map((server) => new URL(server));
+  const ca = urls.some(({ protocol }) => protocol === 'https:') ? await (trustedPem ??= deriveTrust()) : null;
+  return new ApiClient({ servers: urls, token, ca });
 }
 
 /** Returns a client for the pods that are ready, or null if none is. */

@@ -5,13 +5,13 @@
 import { existsSync, readdirSync, readFileSync, renameSync } from 'node:fs';
 import { dirname, extname, join } from 'node:path';
 import { parse } from 'yaml';
-import { formatHostPort, parseHostPort } from '@flotilla/shared';
+import { parseHostPort } from '@flotilla/shared';
 import { remark } from '../output/index.ts';
 import { listObjects } from './kubernetes.ts';
 import { type Disk, mustJoin } from './machine-plan.ts';
 import { type Membership, readMembers, removeMember } from './members.ts';
 import { Refusal } from './retry.ts';
-import { addressIn, type Release, type Settings, SETTINGS_SUFFIX } from './release.ts';
+import { addressIn, apiUrl, type Release, type Settings, SETTINGS_SUFFIX } from './release.ts';
 
 const SETTINGS_DIRECTORY = '/etc/flotilla';
 const STORE = 'raft';
@@ -19,8 +19,12 @@ const SUCCESSOR = 'successor.json';
 
 const settingsIn = (file: string): Settings => parse(readFileSync(join(SETTINGS_DIRECTORY, file), 'utf8')) as Settings;
 
+/** A pod with TLS never sends its token without it, so it does not find members of a version up to 0.9.0. */
 const serverIn = (settings: Settings): string =>
-  formatHostPort({ host: addressIn(settings), port: parseHostPort(settings.apiListen)?.port ?? 0 });
+  apiUrl(
+    { host: addressIn(settings), port: parseHostPort(settings.apiListen)?.port ?? 0 },
+    process.env['FLOTILLA_TLS_FROM_SECRET'] === 'true',
+  );
 
 function readDisk(dataDir: string): Disk {
   const file = join(dataDir, STORE, 'identity.json');
@@ -63,7 +67,7 @@ async function prepare(release: Release, file: string): Promise<string[]> {
     renameSync(join(dataDir, name), join(dataDir, aside));
     remark(`the cluster does not list the data of this machine; ${name} was moved to ${aside}`);
   }
-  return ['--peers=', `--join=${found.server}`];
+  return ['--peers=', `--join=${found.server.replace(/^https?:\/\//, '')}`];
 }
 
 export async function start(release: Release): Promise<void> {

@@ -2,7 +2,7 @@
 import { type ApiClient, ApiError } from '../client/index.ts';
 import { followGuard, isRejected } from '../guards/index.ts';
 import { Refusal } from './retry.ts';
-import { installedValues, type Release, type StatefulSet } from './release.ts';
+import { installedValues, type Release, type StatefulSet, TLS_ANNOTATION } from './release.ts';
 
 /** Throws if the release changes a value that is fixed once the cluster has formed. */
 export async function checkFixedValues(release: Release, { spec }: StatefulSet): Promise<void> {
@@ -19,6 +19,12 @@ export async function checkFixedValues(release: Release, { spec }: StatefulSet):
       before: installed?.controllerName,
       after: release.controllerName,
       why: 'classes and Services cannot change their controller',
+    },
+    {
+      what: 'tls',
+      before: spec.template.metadata.annotations?.[TLS_ANNOTATION],
+      after: String(release.tls),
+      why: 'the replaced nodes could not reach the others',
     },
   ];
   for (const { what, before, after, why } of fixed)

@@ -4,6 +4,7 @@ import { waitFor } from '@flotilla/shared/testing';
 import { expect, it, onTestFinished } from 'vitest';
 import { TestCluster, type TestNode } from '../testing/index.ts';
 import { Boot } from './boot.ts';
+import { PlaintextPolicy } from './plaintext-policy.ts';
 
 it('lists a member whose address is not known yet, so that it does not consider itself removed', async () => {
   const cluster = new TestCluster();
@@ -12,8 +13,10 @@ it('lists a member whose address is not known yet, so that it does not consider 
   await nodes[0].whenReady();
   for (const node of nodes) await node.stop();
 
+  const log = createLineLogger({ node: 'n1', thread: 'control' }, () => undefined);
   const boot = new Boot(nodes[0].settings, {
-    log: createLineLogger({ node: 'n1', thread: 'control' }, () => undefined),
+    log,
+    plaintext: new PlaintextPolicy(nodes[0].settings, log),
     metrics: {},
     activeIndex: () => Promise.resolve(0),
     openLog: undefined,

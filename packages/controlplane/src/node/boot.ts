@@ -33,6 +33,7 @@ import {
 import type { Successor } from '../recovery/successor.ts';
 import { ClusterStateMachine } from '../state-machine/index.ts';
 import { firstContacts } from './first-contacts.ts';
+import type { PlaintextPolicy } from './plaintext-policy.ts';
 import { type MemberQueries, serveMemberQueries } from './member-queries.ts';
 import { prepareDataDirectory, rejectExternalStoreData, reportDataOfOtherNode, withCommitted } from './stored-data.ts';
 import { whenAddressExists } from './when-address-exists.ts';
@@ -56,6 +57,7 @@ export interface Opened extends MemberQueries {
 export interface BootOptions {
   readonly log: Logger;
   readonly metrics: RaftMetrics;
+  readonly plaintext: PlaintextPolicy;
   /** Returns the highest index that is active in the proxy threads. */
   readonly activeIndex: () => Promise<Index>;
   /** Set if the log is in an external store. */
@@ -153,6 +155,7 @@ export class Boot {
             own: { api, raft: raftAddress, replica },
             credentials: () => this.#credentials,
             onAddress: (member, address) => void learnedAddresses.set(member, address),
+            onPlaintextAllowed: () => this.#options.plaintext.allow(),
             onProgress: (text) => (this.progress = text),
             signal: this.#abort.signal,
             log,
@@ -261,6 +264,8 @@ export class Boot {
       ...(tls === null ? {} : { tls }),
     });
     transport.renewSecrets(secrets);
+    transport.allowPlaintext(this.#options.plaintext.isAllowed);
+    this.#options.plaintext.onChange((isAllowed) => transport.allowPlaintext(isAllowed));
     return transport;
   }
 }

@@ -6,7 +6,7 @@ import type { ControlLinks, ControlSettings } from '../ports.ts';
 import type { Publisher } from '../publish/publisher.ts';
 import type { CallAs } from '../rpc/delegated-call.ts';
 import type { NodeIdentity } from '../rpc/node-identity.ts';
-import type { NodeTls } from '../rpc/node-tls.ts';
+import type { TlsFor } from '../rpc/node-tls.ts';
 import type { PeerLinks } from '../rpc/peer-links.ts';
 import type { CredentialStore } from '../secrets/credential-store.ts';
 import type { FeatureHooks } from './feature-hooks.ts';
@@ -35,7 +35,9 @@ export interface NodeServices {
   /** The hooks of all features, for a feature that defines its own. Not available until all have been created. */
   readonly features: () => readonly FeatureHooks[];
   /** The current TLS settings for calls to other nodes. */
-  readonly tls: () => NodeTls | null;
+  readonly tls: TlsFor;
+  /** True while the cluster moves to TLS. See plaintext-policy.ts. */
+  readonly allowsPlaintext: () => boolean;
 }
 
 /** Called once when the control thread starts, before the API listens and before the log is opened. */

@@ -22,6 +22,8 @@ export interface FirstContactsOptions {
   readonly credentials: () => Credentials;
   /** Called with the Raft address of each other member in the join response. */
   readonly onAddress: (replica: string, address: HostPort) => void;
+  /** Called if the join response reports that the cluster is still moving to TLS. */
+  readonly onPlaintextAllowed: () => void;
   readonly onProgress: (text: string) => void;
   readonly signal: AbortSignal;
   readonly log: Logger;
@@ -42,6 +44,7 @@ export async function firstContacts(settings: ControlSettings, options: FirstCon
     try {
       const call = { api: join, method: 'POST', path: '/v1/members', tls: nodeTlsOf(credentials()), body } as const;
       const response = (await callJoinAddress(call, joinToken)) as JoinResponse;
+      if (response.allowsPlaintext === true) options.onPlaintextAllowed();
       return response.members.flatMap(({ id, replica, raft }) => {
         const address = parseHostPort(raft);
         if (address === null || id === nodeId) return [];

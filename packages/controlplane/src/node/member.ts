@@ -11,7 +11,7 @@ import type { ControlSettings } from '../ports.ts';
 import { Feed } from '../publish/feed.ts';
 import { LocalDrain } from '../publish/local-drain.ts';
 import type { Publisher } from '../publish/publisher.ts';
-import type { NodeTls } from '../rpc/node-tls.ts';
+import type { TlsFor } from '../rpc/node-tls.ts';
 import { Peers } from '../rpc/peers.ts';
 import { CertificateOpener } from '../secrets/certificate-opener.ts';
 import type { Sealing } from '../secrets/seal-draft.ts';
@@ -40,7 +40,7 @@ export interface MemberOptions extends Opened {
   readonly watch: WatchHub;
   readonly events: EventList;
   readonly sealing: Sealing;
-  readonly tls: () => NodeTls | null;
+  readonly tls: TlsFor;
   /** Creates the hooks of all features. Called by the constructor, so it must not use `tasks` or `leaderTasks` yet. */
   readonly attach: (member: Member) => readonly MemberHooks[];
   readonly onWorkload: ClusterHost['onWorkload'];

@@ -1,13 +1,15 @@
 /** Assembles the core services of a node, which the API routes and the features use. */
+import { LEVEL_OF } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
 import type { ApiContext } from '../api/context.ts';
 import type { WatchHub } from '../host/watch-hub.ts';
 import { callingAs } from '../rpc/delegated-call.ts';
 import type { NodeIdentity } from '../rpc/node-identity.ts';
-import { type NodeTls, nodeTlsOf } from '../rpc/node-tls.ts';
+import { nodeTlsOf, type TlsFor } from '../rpc/node-tls.ts';
 import { memberCaller } from '../rpc/peer-client.ts';
 import { PeerLinks } from '../rpc/peer-links.ts';
 import type { Sealing } from '../secrets/seal-draft.ts';
+import { supportedLevel } from '../state/held-version.ts';
 import type { EventList } from '../views/events.ts';
 import type { NodeServices } from './feature.ts';
 import { NodeStatusReader, type NodeStatusOptions } from './node-status.ts';
@@ -21,15 +23,19 @@ export interface NodeContextOptions extends StartupGateOptions, NodeStatusOption
   readonly events: EventList;
   readonly sealing: Sealing;
   readonly identity: NodeIdentity;
+  readonly allowsPlaintext: () => boolean;
 }
 
 export function createNodeServices(options: NodeContextOptions): NodeServices {
-  const { settings, links, log, publisher, metrics, credentials, identity, features } = options;
+  const { settings, links, log, publisher, metrics, credentials, identity, features, allowsPlaintext } = options;
   const gate = new StartupGate(options);
-  const tls = (): NodeTls | null => nodeTlsOf(credentials.current);
+  const member = (id: string) => options.member()?.host.state.members.get(id);
+  const tls: TlsFor = (id) => {
+    const row = id !== null && allowsPlaintext() ? member(id) : undefined;
+    return row !== undefined && supportedLevel(row) < LEVEL_OF.tlsFromSecret ? null : nodeTlsOf(credentials.current);
+  };
   const callAs = callingAs(identity);
   const callMember = memberCaller({ credentials, tls, callAs }, () => gate.host());
-  const member = (id: string) => options.member()?.host.state.members.get(id);
   const status = new NodeStatusReader(options, gate);
   const serving = new Serving({ settings, publisher, gate, callMember });
   const scrape = new Scrape(options);
@@ -66,6 +72,7 @@ export function createNodeServices(options: NodeContextOptions): NodeServices {
     callAs,
     peerLinks: new PeerLinks({ nodeId: settings.nodeId, member, identity, tls, log }),
     tls,
+    allowsPlaintext,
     features,
   };
 }

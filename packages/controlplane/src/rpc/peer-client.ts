@@ -34,7 +34,7 @@ export function memberCaller(node: CallingNode, host: () => ClusterHost): CallMe
     const api = parseHostPort(row.api);
     if (api === null) throw new FlotillaError('CONFLICT', `this node does not know the address of ${id} yet`);
     const body = method === 'POST' ? (call.body ?? {}) : null;
-    const tls = node.tls();
+    const tls = node.tls(id);
     if (connections.size >= members.size) connections.keepOnly(members.sortedKeys());
     const pooled = call.keepAlive === true ? { agent: connections.agentFor(id) } : {};
     const pending = node.callAs({ api, id, method, path, tls, body, timeoutMs, ...pooled }, caller);

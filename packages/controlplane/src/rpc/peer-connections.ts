@@ -9,7 +9,7 @@ import { parseHostPort } from '@flotilla/shared';
 import { nodeHttp, peerTlsOptions } from '@flotilla/shared/runtime';
 import type { Credentials } from '../ports.ts';
 import type { CallAs, Caller } from './delegated-call.ts';
-import type { NodeTls } from './node-tls.ts';
+import type { NodeTls, TlsFor } from './node-tls.ts';
 
 /** The timeout closes idle connections of agents that have been replaced. */
 const AGENT_OPTIONS = { keepAlive: true, timeout: 5_000 };
@@ -17,7 +17,7 @@ const AGENT_OPTIONS = { keepAlive: true, timeout: 5_000 };
 export interface CallingNode {
   readonly credentials: { readonly current: Credentials };
   readonly callAs: CallAs;
-  readonly tls: () => NodeTls | null;
+  readonly tls: TlsFor;
 }
 
 export interface PeerPost {
@@ -48,7 +48,7 @@ export class PeerConnections {
     const api = parseHostPort(post.api ?? '');
     if (api === null) throw new Error('its address is not known yet');
     const node = this.#node;
-    return node.callAs({ ...post, api, method: 'POST', tls: node.tls(), agent: this.agentFor(post.id) }, caller);
+    return node.callAs({ ...post, api, method: 'POST', tls: node.tls(post.id), agent: this.agentFor(post.id) }, caller);
   }
 
   /** Closes the connections to all other nodes. */
@@ -64,11 +64,16 @@ export class PeerConnections {
     // After a reload, earlier calls finish on their old agents, whose connections then time out.
     if (this.#credentials !== this.#node.credentials.current) this.#agents.clear();
     this.#credentials = this.#node.credentials.current;
-    return this.#agents.getOrInsertComputed(id, () => this.#createAgent(id));
+    const known = this.#agents.get(id);
+    // While the cluster moves to TLS, the scheme of a peer changes with its version.
+    const tls = this.#node.tls(id);
+    if (known !== undefined && known instanceof HttpsAgent === (tls !== null)) return known;
+    const agent = this.#createAgent(id, tls);
+    this.#agents.set(id, agent);
+    return agent;
   }
 
-  #createAgent(id: string): HttpAgent {
-    const tls = this.#node.tls();
+  #createAgent(id: string, tls: NodeTls | null): HttpAgent {
     if (tls === null) return new nodeHttp.Agent(AGENT_OPTIONS);
     const { ca, ...identity } = peerTlsOptions(tls.ca, id);
     return new HttpsAgent({ ...AGENT_OPTIONS, ...identity, secureContext: createSecureContext({ ca }) });

@@ -12,7 +12,7 @@ import { alignedInterval, type Logger, nodeHttp, peerTlsOptions, reportBug } fro
 import { supportedLevel } from '../state/held-version.ts';
 import type { MemberRow } from '../state/members.ts';
 import { CALL_FIELD, type NodeIdentity } from './node-identity.ts';
-import type { NodeTls } from './node-tls.ts';
+import type { TlsFor } from './node-tls.ts';
 import { PeerLink } from './peer-link.ts';
 
 const PROTOCOL = 'flotilla-link';
@@ -27,7 +27,7 @@ export interface PeerLinksOptions {
   readonly nodeId: string;
   readonly member: (id: string) => Pick<MemberRow, 'api' | 'version' | 'featureLevel'> | undefined;
   readonly identity: Pick<NodeIdentity, 'sign' | 'verifiedClaim'>;
-  readonly tls: () => NodeTls | null;
+  readonly tls: TlsFor;
   readonly log: Pick<Logger, 'debug' | 'error'>;
 }
 
@@ -156,7 +156,7 @@ export class PeerLinks {
   }
 
   #connect(id: string, { host, port }: HostPort): Socket {
-    const ca = this.#options.tls()?.ca;
+    const ca = this.#options.tls(id)?.ca;
     if (ca === undefined) return connect(port, host);
     // Parsing the root certificates for each attempt would block the thread.
     if (this.#trust === null || !isDeepStrictEqual(this.#trust.ca, ca))

@@ -11,7 +11,7 @@ import { parseHostPort } from '@flotilla/shared';
 import { alignedInterval, peerTlsOptions } from '@flotilla/shared/runtime';
 import { isPacked } from '../metrics/load.ts';
 import { networkErrorText } from './network-error.ts';
-import { type NodeTls } from './node-tls.ts';
+import type { TlsFor } from './node-tls.ts';
 import { PollConnection } from './poll-connection.ts';
 import { PEER_POLL_MS, PEER_POLL_TIMEOUT_MS, REASONS_MAX_COUNT } from '../limits.ts';
 
@@ -78,7 +78,7 @@ const NOT_POLLED: PeerView = { ...UNREACHABLE, reasons: ['has not been polled ye
 export class Peers {
   readonly #others: PeerAddressBook;
   readonly #views = new Map<string, PeerView>();
-  readonly #tls: () => NodeTls | null;
+  readonly #tls: TlsFor;
   readonly #tlsOverrides: ConnectionOptions;
   readonly #connections = new Map<string, PeerConnection>();
   readonly #pollsAll: () => boolean;
@@ -92,7 +92,7 @@ export class Peers {
   /** `tls` returns null for plain HTTP. It is called for each request, because certificates can be renewed. */
   constructor(
     others: PeerAddressBook,
-    tls: () => NodeTls | null,
+    tls: TlsFor,
     pollsAll = (): boolean => true,
     tlsOverrides: ConnectionOptions = {},
   ) {
@@ -200,7 +200,7 @@ export class Peers {
 
   /** Replaces the connection if the address or the trusted authorities have changed. Null if the address is invalid. */
   #connectionTo(id: string, api: string): PollConnection | null {
-    const tls = this.#tls();
+    const tls = this.#tls(id);
     const ca = tls?.ca ?? [];
     const known = this.#connections.get(id);
     if (known?.api === api && isDeepStrictEqual(known.ca, ca)) return known.connection;

@@ -111,6 +111,7 @@ function assemble(
     progress: () => 'starting',
     unformed: () => false,
     fullDisk: () => '',
+    allowsPlaintext: () => false,
   });
   const features: FeatureHooks[] = selected.map((create) => create(services));
   member = new Member({

@@ -1,4 +1,4 @@
-/** Parses the settings of a node that issues its own certificate and admits other machines. */
+/** Parses the settings of a node that issues its own certificate, and may admit other machines. */
 import { createPrivateKey, type KeyObject } from 'node:crypto';
 import { certificatesOf } from '@flotilla/shared/runtime';
 import type { Reader } from './reader.ts';
@@ -29,6 +29,14 @@ export function readAuthority(reader: Reader, adminToken: string | null): NodeSe
   }
   const keyPem = key.export({ type: 'pkcs8', format: 'pem' }).toString();
   return { trustedPem, certPem: certificate.toString(), keyPem, adminToken };
+}
+
+export function readTlsFromSecret(reader: Reader): boolean {
+  if (!reader.flag('tlsFromSecret')) return false;
+  for (const key of ['tlsCa', 'tlsCaKey', 'tlsCert', 'tlsKey', 'apiTlsCa', 'apiTlsCert', 'apiTlsKey'] as const)
+    if (reader.text(key) !== null)
+      reader.report(key, 'cannot be combined with tlsFromSecret, with which the node issues its own certificate');
+  return true;
 }
 
 function parseKey(pem: string): KeyObject | null {

@@ -96,7 +96,7 @@ export const SETTINGS = {
   },
   backupDir: {
     value: 'DIR',
-    help: 'The directory to which this node writes a daily backup, or off for no backups and no backupCommand. The commands init and join set it. By default, there is none.',
+    help: 'The directory to which this node writes a daily backup, or off for no backups and no backupCommand. The commands init and join, the Helm chart and the Compose file set it. By default, there is none.',
   },
   backupKeep: { value: 'N', help: 'The number of its own backups that this node keeps. The default is 7.' },
   backupCommand: {
@@ -187,6 +187,9 @@ export const SETTINGS = {
     value: 'HASH',
     help: 'The hash and expiry of the join token that "flotilla init" printed, as in "sha256:HEX until TIME".',
   },
+  tlsFromSecret: {
+    help: 'Encrypts the API and Raft with a CA that is derived from the cluster secret. The node issues and renews its own certificate, and writes the CA to api-ca.pem in its data directory. Set it on all nodes, when you create the cluster or upgrade it from 0.9.0 or earlier.',
+  },
   tlsCa: { value: 'FILE', help: 'A PEM file with the CA for mutual TLS between nodes. It is reloaded on SIGHUP.' },
   tlsCaKey: {
     value: 'FILE',
@@ -235,7 +238,7 @@ export const SETTINGS = {
   },
   drainMs: {
     value: 'MS',
-    help: 'The time in milliseconds that open requests get to finish when the node stops. The default is 4000.',
+    help: 'The time in milliseconds that open requests get to finish when the node stops. The default is 20000.',
   },
   snapshotEvery: {
     value: 'N',
@@ -253,6 +256,9 @@ export type SettingKey = keyof typeof SETTINGS;
 export const SETTING_KEYS = Object.keys(SETTINGS) as SettingKey[];
 
 const words = (key: string): string[] => key.split(/(?=[A-Z])/).map((word) => word.toLowerCase());
+
+/** Whether the text of a switch turns it on. */
+export const isOn = (text: string | undefined): boolean => ['true', '1', 'yes', 'on'].includes(text ?? '');
 
 /** `apiTlsCert` → `FLOTILLA_API_TLS_CERT`. */
 export const environmentName = (key: SettingKey): string => `FLOTILLA_${words(key).join('_').toUpperCase()}`;

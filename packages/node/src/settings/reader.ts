@@ -6,7 +6,7 @@ import { parseYaml } from '@flotilla/shared/yaml';
 import { type ErrorDetail, errorText, type HostPort, isObject, isWildcard, parseDurationMs } from '@flotilla/shared';
 import { readTextFile, type TextFile } from '@flotilla/shared/runtime';
 import { parseEndpoint } from './addresses.ts';
-import { environmentName, type SettingKey } from './definitions.ts';
+import { environmentName, isOn, type SettingKey } from './definitions.ts';
 import type { GivenSettings } from './sources.ts';
 import type { PeerSetting } from './types.ts';
 
@@ -94,7 +94,7 @@ export class Reader {
 
   flag(key: SettingKey): boolean {
     const text = this.text(key) ?? 'false';
-    if (['true', '1', 'yes', 'on'].includes(text)) return true;
+    if (isOn(text)) return true;
     if (!['false', '0', 'no', 'off'].includes(text)) this.report(key, `"${text}" is not true or false`);
     return false;
   }

@@ -45,6 +45,8 @@ function checkAddresses(settings: NodeSettings, report: Report): void {
 }
 
 function checkProtection(settings: NodeSettings, report: Report): void {
+  if (settings.tlsFromSecret && (settings.clusterSecret ?? '').trim() === '')
+    report('tlsFromSecret', 'needs a cluster secret; set FLOTILLA_CLUSTER_SECRET_FILE');
   if (settings.insecure) return;
   const { apiListen, raftListen, apiTokens, tls, authority, clusterSecret, store } = settings;
   if (!isLoopback(apiListen.host) && apiTokens.length === 0) {

@@ -32,6 +32,14 @@ function errorsOf(environment: Record<string, string>, path = file('{}')): strin
   return resolved.ok ? [] : resolved.errors.map((error) => `${error.path}: ${error.message}`);
 }
 
+it('rejects tlsFromSecret without a cluster secret, or with a CA from a file', () => {
+  const environment = { FLOTILLA_TLS_FROM_SECRET: 'true' };
+  expect(errorsOf(environment)).toEqual([expect.stringContaining('needs a cluster secret')]);
+  expect(errorsOf({ ...environment, FLOTILLA_CLUSTER_SECRET: 'a secret', FLOTILLA_TLS_CA: 'ca.pem' })).toContainEqual(
+    expect.stringContaining('cannot be combined with tlsFromSecret'),
+  );
+});
+
 it('accepts the version of a hold with its build metadata, but no unknown release', () => {
   const environment = { FLOTILLA_NODE_ID: 'n1', FLOTILLA_HOLD_UPGRADE: '0.5.0+075c7f3' };
   expect(resolveValid(environment).holdUpgrade).toBe('0.5.0');

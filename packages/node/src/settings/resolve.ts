@@ -30,7 +30,7 @@ import {
 import { defaultProxyThreads } from '../sizing.ts';
 import { isLoopback } from './addresses.ts';
 import { readOtlpHeaders } from './otlp-headers.ts';
-import { readAuthority, readInitialJoinToken } from './authority.ts';
+import { readAuthority, readInitialJoinToken, readTlsFromSecret } from './authority.ts';
 import { checkTlsFiles } from './certificates.ts';
 import { credentialSources } from './credential-sources.ts';
 import type { SettingKey } from './definitions.ts';
@@ -139,6 +139,7 @@ function assemble(reader: Reader): Omit<NodeSettings, 'exposedFiles' | 'credenti
     joinToken: joining === null ? null : (reader.text('joinToken') ?? tokens.firstAdmin),
     initialJoinToken: readInitialJoinToken(reader),
     authority,
+    tlsFromSecret: readTlsFromSecret(reader),
     tls: authority === null ? reader.pemSet({ ca: 'tlsCa', cert: 'tlsCert', key: 'tlsKey' }) : null,
     apiTls: authority === null ? reader.pemSet({ cert: 'apiTlsCert', key: 'apiTlsKey' }) : null,
     apiTlsCa: reader.file('apiTlsCa'),

@@ -28,6 +28,7 @@ export function toControlSettings(settings: ThreadSettings): ControlSettings {
     apiTls: apiTls === null ? null : { certPem: apiTls.cert, keyPem: apiTls.key },
     apiTlsCa: settings.apiTlsCa,
     authority: settings.authority ?? null,
+    tlsFromSecret: settings.tlsFromSecret ?? false,
     initialJoinToken: settings.initialJoinToken ?? null,
     keys: settings.keys,
     clusterSecret: settings.clusterSecret ?? '',

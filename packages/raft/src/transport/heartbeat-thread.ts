@@ -65,7 +65,10 @@ function report(change: HeartbeatLaneChange): void {
 }
 
 function reconcile({ identity, peers }: HeartbeatTargets): void {
-  const isRenewed = !isDeepStrictEqual([identity.secrets, identity.tls], [local?.secrets, local?.tls]);
+  const isRenewed = !isDeepStrictEqual(
+    [identity.secrets, identity.tls, identity.allowsPlaintext],
+    [local?.secrets, local?.tls, local?.allowsPlaintext],
+  );
   local = Object.assign(local ?? { clock: systemClock, random: systemRandom, refusals }, identity);
   for (const [replica, dialer] of dialers) {
     if (!peers.has(replica)) {

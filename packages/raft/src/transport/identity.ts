@@ -18,6 +18,8 @@ export interface LocalIdentity {
   readonly session: string;
   /** Credentials for new connections. They can be renewed, but TLS cannot be turned on or off. */
   tls: TransportTls | undefined;
+  /** With `tls`, whether peers without TLS are accepted and dialed too. */
+  allowsPlaintext: boolean;
   readonly clock: Clock;
   readonly random: Random;
   readonly refusals: Refusals;

@@ -3,6 +3,8 @@
  * size and duration, and only the fixed handshake fields are decoded.
  */
 import type { Server, Socket } from 'node:net';
+import { Server as TlsServer } from 'node:tls';
+import { admitPlaintext } from '@flotilla/shared/runtime';
 import { ByteWriter, FormatError } from '../codec/bytes.ts';
 import { replicaName } from '../core/conf-change.ts';
 import type { ReplicaId } from '../core/types.ts';
@@ -14,7 +16,7 @@ import { FEATURES } from './identity.ts';
 import type { LocalIdentity } from './identity.ts';
 import { HANDSHAKE_TIMEOUT_MS, HANDSHAKES_MAX_COUNT } from './limits.ts';
 import type { RefusalCode, TransportTls } from './options.ts';
-import { certificateNames, listener, renewListener } from './tls.ts';
+import { certificateNames, isPermitted, listener, renewListener } from './tls.ts';
 
 export interface IncomingHandlers {
   /** Called first after authentication, also if the peer expects another replica of this node. False rejects it. */
@@ -41,7 +43,9 @@ export class Incoming {
       onSocket: (socket) => this.#connected(socket),
       onRefused: (remote, reason) => local.refusals.note('BAD_CERTIFICATE', 'in', { peer: remote, detail: reason }),
     });
-    if (local.tls) this.#server.prependListener('connection', (socket) => this.#trackUntilSecured(socket));
+    if (!(this.#server instanceof TlsServer)) return;
+    admitPlaintext(this.#server, () => local.allowsPlaintext);
+    this.#server.prependListener('connection', (socket) => this.#trackUntilSecured(socket));
   }
 
   /** Starts listening and resolves with the bound port. */
@@ -186,6 +190,7 @@ class PendingHandshake {
 
   #verify(hello: Hello, proof: Buffer): void {
     const { secrets, tls, replica } = this.#local;
+    if (!isPermitted(this.#local, this.#connection.socket)) return this.#refuse('PROTOCOL', hello.from, 'no TLS');
     const secret = secrets.find((each) =>
       proofMatches(prove(each, 'client', this.#helloBytes, this.#challengeBytes), proof),
     );

@@ -30,6 +30,7 @@ test('completes a slow handshake although the peer connects to this node meanwhi
       confIndex: 0,
       secrets: [''],
       session: 'session',
+      allowsPlaintext: false,
       tls: undefined,
       clock: { ...systemClock, nowMs: () => systemClock.nowMs() + skippedMs },
       random: systemRandom,

@@ -12,7 +12,7 @@ import type { LocalIdentity } from './identity.ts';
 import { DIAL_TIMEOUT_MS } from './limits.ts';
 import type { RefusalCode } from './options.ts';
 import { isRefusalCode } from './refusals.ts';
-import { certificateNames, dial, isCertificateError } from './tls.ts';
+import { certificateNames, dial, isCertificateError, isPermitted } from './tls.ts';
 
 export interface DialTarget {
   readonly host: string;
@@ -47,15 +47,30 @@ export interface PendingDial {
   readonly hasResponse: () => boolean;
 }
 
+interface DialCredentials {
+  readonly secret: string;
+  /** Dials without TLS although this node has certificates. */
+  readonly isPlaintext: boolean;
+}
+
 /** Starts dialing a peer. */
 export function dialPeer(local: LocalIdentity, target: DialTarget): PendingDial {
   const [first, ...untried] = local.secrets;
-  let attempt = new Attempt(local, target, first);
-  // While a secret is being replaced, the peer may have only the other one.
+  let credentials: DialCredentials = { secret: first, isPlaintext: false };
+  let attempt = new Attempt(local, target, credentials);
+  const nextCredentials = ({ refused, how }: DialError): DialCredentials | null => {
+    // A peer without TLS closes the connection when it receives a TLS handshake.
+    if (local.allowsPlaintext && !credentials.isPlaintext && (how === 'reset' || how === 'peer-closed'))
+      return { ...credentials, isPlaintext: true };
+    // While a secret is being replaced, the peer may have only the other one.
+    const secret = refused === 'BAD_SECRET' ? untried.shift() : undefined;
+    return secret === undefined ? null : { secret, isPlaintext: credentials.isPlaintext && local.allowsPlaintext };
+  };
   const retry = (error: DialError): Promise<Dialled> => {
-    const secret = untried.shift();
-    if (error.refused !== 'BAD_SECRET' || secret === undefined) throw error;
-    attempt = new Attempt(local, target, secret);
+    const next = nextCredentials(error);
+    if (next === null) throw error;
+    credentials = next;
+    attempt = new Attempt(local, target, credentials);
     return attempt.result.catch(retry);
   };
   return {
@@ -79,7 +94,7 @@ class Attempt {
   #reject: (error: DialError) => void = () => undefined;
   #settled = false;
 
-  constructor(local: LocalIdentity, target: DialTarget, secret: string) {
+  constructor(local: LocalIdentity, target: DialTarget, { secret, isPlaintext }: DialCredentials) {
     this.#local = local;
     this.#target = target;
     this.#tls = local.tls;
@@ -104,7 +119,7 @@ class Attempt {
       ...local.address,
     });
     this.#hello = writer.done();
-    const socket = dial(target, local.tls, () => {
+    const socket = dial(target, isPlaintext ? undefined : local.tls, () => {
       this.#connection.send(FrameType.hello, (frame) => frame.raw(this.#hello));
     });
     // Registered before the connection's own error handler, which does not recognize certificate errors.
@@ -173,7 +188,8 @@ class Attempt {
       return this.fail('BAD_SECRET', 'local', 'wrong secret');
     }
     // A renewal checks only established connections, so this one would outlive the credentials that it used.
-    if (this.#tls !== this.#local.tls || !this.#local.secrets.includes(this.#connection.secret)) {
+    const { secret, socket } = this.#connection;
+    if (this.#tls !== this.#local.tls || !this.#local.secrets.includes(secret) || !isPermitted(this.#local, socket)) {
       return this.fail(null, 'local', 'the credentials were renewed');
     }
     if (this.#settled) return;

@@ -71,8 +71,8 @@ export class StallHeartbeats {
 
   /** Sends the current credentials and peers to the thread. */
   update(): void {
-    const { clusterName, clusterId, replica, address, confIndex, secrets, session, tls } = this.#local;
-    const identity = { clusterName, clusterId, replica, address, confIndex, secrets, session, tls };
+    const { clusterName, clusterId, replica, address, confIndex, secrets, session, tls, allowsPlaintext } = this.#local;
+    const identity = { clusterName, clusterId, replica, address, confIndex, secrets, session, tls, allowsPlaintext };
     this.#worker?.postMessage({ identity, peers: this.#peers } satisfies HeartbeatTargets);
   }
 

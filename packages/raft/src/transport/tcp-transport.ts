@@ -27,7 +27,7 @@ import { PeerDirectory } from './peer-directory.ts';
 import { Refusals } from './refusals.ts';
 import { acceptSnapshot, streamSnapshot } from './snapshot-stream.ts';
 import { StallHeartbeats } from './stall-heartbeats.ts';
-import { peerFingerprint, trustedBy } from './tls.ts';
+import { isPermitted, peerFingerprint, trustedBy } from './tls.ts';
 
 export class TcpTransport implements Transport {
   readonly #options: TcpTransportOptions;
@@ -62,6 +62,7 @@ export class TcpTransport implements Transport {
       secrets: [options.secret],
       session: Buffer.from(random.bytes(SESSION_BYTES)).toString('hex'),
       tls: options.tls,
+      allowsPlaintext: false,
       clock,
       random,
       refusals: new Refusals(options.logger ?? silentLogger, this.#metrics, clock.nowMs),
@@ -137,6 +138,12 @@ export class TcpTransport implements Transport {
     if (String(tls.cert) !== String(this.#local.tls?.cert)) this.#replaceConnections();
     this.#local.tls = tls;
     this.#closeUnless(({ socket }) => isTrusted(socket));
+  }
+
+  /** Sets whether a transport with TLS also communicates with peers that lack it. `false` closes such connections. */
+  allowPlaintext(isAllowed: boolean): void {
+    this.#local.allowsPlaintext = isAllowed;
+    this.#closeUnless(({ socket }) => isPermitted(this.#local, socket));
   }
 
   /** Presents the first secret, accepts all of them, and closes the connections that proved any other. */

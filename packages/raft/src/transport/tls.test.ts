@@ -51,6 +51,26 @@ describe('TLS', () => {
   const node = (replica: string, tls?: TransportTls): Promise<Endpoint> =>
     startEndpoint({ create: () => create(replica, tls), destroy: closeAll }, replica);
 
+  test('links to a peer without TLS only while plaintext is allowed', async () => {
+    const secure = await node('n1#a');
+    const listen = { host: '127.0.0.1', port: 0 };
+    const transport = new TcpTransport({ listen, clusterName: 'test', clusterId: 'c1', replica: 'n2#b', secret: '' });
+    opened.push(transport);
+    await transport.listen();
+    const address = { replica: 'n2#b', ...listen, port: transport.port };
+    const plain = await startEndpoint({ create: async () => ({ transport, address }), destroy: closeAll }, 'n2#b');
+    const own = secure.transport as TcpTransport;
+    own.allowPlaintext(true);
+    own.setPeers([plain.address]);
+    transport.setPeers([secure.address]);
+    await waitFor('both directions', () => own.contacts.some(({ reached, heard }) => reached && heard));
+
+    own.allowPlaintext(false);
+    const isFailing = ({ contacts }: TcpTransport): boolean => contacts.some(({ faults }) => faults.length > 0);
+    await waitFor('both sides to fail to connect again', () => isFailing(own) && isFailing(transport));
+    expect(own.contacts).toMatchObject([{ reached: false, heard: false }]);
+  });
+
   test('rejects a certificate that names another node', async () => {
     codes.length = 0;
     const [a, b] = [await node('n1#a'), await node('n2#b', await authority.issue('n3'))];

@@ -6,6 +6,7 @@ import { X509Certificate } from 'node:crypto';
 import { connect as connectPlain, createServer as createPlainServer } from 'node:net';
 import type { Server, Socket } from 'node:net';
 import { connect as connectTls, createServer as createTlsServer, Server as TlsServer, TLSSocket } from 'node:tls';
+import type { LocalIdentity } from './identity.ts';
 import { HANDSHAKE_TIMEOUT_MS } from './limits.ts';
 import type { TransportTls } from './options.ts';
 
@@ -56,6 +57,10 @@ export function dial(
   const identity = { rejectUnauthorized: true, minVersion: MIN_VERSION, checkServerIdentity: () => undefined } as const;
   return connectTls({ ...address, ...tls, ...identity }, onConnected);
 }
+
+/** False for a connection without TLS if this node requires it. */
+export const isPermitted = ({ tls, allowsPlaintext }: LocalIdentity, socket: Socket): boolean =>
+  tls === undefined || allowsPlaintext || socket instanceof TLSSocket;
 
 const isIssuedBy = (certificate: X509Certificate, issuer: X509Certificate): boolean =>
   certificate.checkIssued(issuer) && certificate.verify(issuer.publicKey);

@@ -143,6 +143,7 @@ export const JoinSchema = object({
   replica: string('The new replica, as `name#incarnation`.'),
   members: array(object({ id: string(), replica: string(), raft: string('HOST:PORT') })),
   revision: integer(),
+  allowsPlaintext: optional(boolean('Set while the cluster moves to TLS, and still accepts connections without it.')),
 });
 
 export const ShutdownSchema = object({

@@ -15,6 +15,7 @@ export * from './log.ts';
 export * from './log-output.ts';
 export * from './memory-gauge.ts';
 export * from './node-http.ts';
+export * from './plaintext-gate.ts';
 export * from './plugin-files.ts';
 export * from './ports.ts';
 export * from './regex.ts';

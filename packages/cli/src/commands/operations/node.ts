@@ -7,6 +7,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import {
   environmentName,
   flagName,
+  type Issuer,
   isSwitch,
   removePidFile,
   resolveSettings,
@@ -18,7 +19,6 @@ import {
   writePidFile,
 } from '@flotilla/node';
 import { errorText, EXIT, PORT_MAX } from '@flotilla/shared';
-import type { IssueRequest, PemPair } from '../../authority.ts';
 import { CliCommand } from '../../cli-command.ts';
 import { CliError } from '../../cli-error.ts';
 import { remark } from '../../output/terminal.ts';
@@ -46,7 +46,7 @@ export function nodeCommand(): Command {
         for (const { path, message } of resolved.errors) remark(`  ${path}: ${message}`);
         process.exit(EXIT.configuration);
       }
-      process.exit(await runNode(resolved.settings, resolve, issue));
+      process.exit(await runNode(resolved.settings, resolve, ISSUER));
     })
     .examples(
       'node --node-id n1',
@@ -56,10 +56,10 @@ export function nodeCommand(): Command {
 }
 
 /** Loads the X.509 library only on nodes that issue their own certificate. */
-async function issue(authority: PemPair, request: IssueRequest): Promise<PemPair> {
-  const { issueCertificate } = await import('../../authority.ts');
-  return issueCertificate(authority, request);
-}
+const ISSUER: Issuer = {
+  issue: async (authority, request) => (await import('../../authority.ts')).issueCertificate(authority, request),
+  derive: async (clusterSecret) => (await import('../../authority.ts')).deriveAuthority(clusterSecret),
+};
 
 const placeholder = (key: SettingKey): string => {
   const definition = SETTINGS[key];

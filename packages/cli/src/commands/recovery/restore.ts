@@ -126,6 +126,8 @@ const HARMLESS_ENTRIES = new Set([
   DATA_FILES.journal,
   DATA_FILES.outage,
   DATA_FILES.backups,
+  DATA_FILES.apiCa,
+  DATA_FILES.tlsOnly,
   'lost+found',
 ]);
 

@@ -11,6 +11,11 @@ import { routeGroup } from '../route.ts';
 
 const ReadyQuery = Type.Object({
   load: Type.Optional(Type.Unknown({ description: '`true` adds the load of this node. Other values are ignored.' })),
+  operational: Type.Optional(
+    Type.Unknown({
+      description: '`true` also returns 200 if the node only lacks listeners. Other values are ignored.',
+    }),
+  ),
 });
 const ServedQuery = closed({
   index: Type.Optional(Type.Integer({ minimum: 0, description: 'A log index that must be in force too.' })),
@@ -56,6 +61,8 @@ export function nodeRoutes(app: FastifyInstance, context: ApiContext): void {
   statusRoutes(app, context);
 }
 
+const isTrue = (parameter: unknown): boolean => String(parameter).toLowerCase() === 'true';
+
 function publicRoutes(app: FastifyInstance, context: ApiContext): void {
   const routes = routeGroup(app, context, 'node');
   routes.add('GET /live', {
@@ -70,11 +77,13 @@ function publicRoutes(app: FastifyInstance, context: ApiContext): void {
     querystring: ReadyQuery,
     handle(request, reply) {
       const view = context.views.traffic();
-      if (!view.ready) void reply.header('retry-after', '1');
+      const query = request.query as { readonly load?: string; readonly operational?: string };
+      const passes = view.ready || (view.operational && isTrue(query.operational));
+      if (!passes) void reply.header('retry-after', '1');
       // Peers poll this route every second with `load=true`. Other parameters, which external load balancers may add,
       // are ignored.
-      const isPeer = String((request.query as { readonly load?: string }).load).toLowerCase() === 'true';
-      void reply.code(view.ready ? 200 : 503);
+      const isPeer = isTrue(query.load);
+      void reply.code(passes ? 200 : 503);
       if (!isPeer) return reply.send(view);
       // This route needs no token, so it must not have the problems themselves.
       const problems = context.problemsDigest();

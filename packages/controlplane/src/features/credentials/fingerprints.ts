@@ -35,7 +35,9 @@ export function ownToken(tokens: readonly ApiToken[]): ApiToken | undefined {
   return admins.find(({ isPlain }) => isPlain) ?? admins[0];
 }
 
-function authoritiesOf({ authority, raftTls, apiTls }: Credentials): Fingerprints['ca'] {
+function authoritiesOf({ authority, raftTls, apiTls, tlsFromSecret }: Credentials): Fingerprints['ca'] {
+  // Such a CA is replaced with the secret, and has no rotation of its own.
+  if (tlsFromSecret === true) return { accepted: [], used: [] };
   const trusted = certificatesOf(authority?.trustedPem ?? raftTls?.caPem ?? '');
   const own = certificatesOf(authority?.certPem ?? `${raftTls?.certPem ?? ''}\n${apiTls?.certPem ?? ''}`);
   const issuers = trusted.filter(({ publicKey }) =>

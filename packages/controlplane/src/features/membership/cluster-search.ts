@@ -75,7 +75,7 @@ export class ClusterSearch {
     this.#isQuerying = true;
     try {
       const addresses = parseMemberAddresses(
-        await callJoinAddress({ ...call, tls: tls() }, settings.joinToken ?? null),
+        await callJoinAddress({ ...call, tls: tls(null) }, settings.joinToken ?? null),
       );
       this.found = [...addresses.values()];
       this.#member.learnAddresses(addresses);

@@ -21,8 +21,9 @@ export class MemberChanges {
     this.#node = node;
   }
 
-  join(request: JoinRequest, by: RequestOrigin): Promise<JoinResponse> {
-    return join(this.#node.gate.host(), request, this.#node.settings.clusterName, by);
+  async join(request: JoinRequest, by: RequestOrigin): Promise<JoinResponse> {
+    const response = await join(this.#node.gate.host(), request, this.#node.settings.clusterName, by);
+    return this.#node.allowsPlaintext() ? { ...response, allowsPlaintext: true } : response;
   }
 
   /** Removes a member. A node cannot complete its own removal, so it forwards that request to another voter. */
@@ -32,7 +33,7 @@ export class MemberChanges {
     if (other === null) return remove(host, id, { force, pollLiveness: () => this.#pollLiveness(), by });
     const { api } = other;
     const path = `/v1/members/${id}${force ? '?force=true' : ''}`;
-    const call = { api, id: other.id, method: 'DELETE', path, tls: this.#node.tls(), body: null } as const;
+    const call = { api, id: other.id, method: 'DELETE', path, tls: this.#node.tls(other.id), body: null } as const;
     await this.#node.callAs({ ...call, timeoutMs: REMOVAL_TIMEOUT_MS }, caller).catch((error: unknown) => {
       if (error instanceof FlotillaError) throw error;
       throw new FlotillaError('UNKNOWN_OUTCOME', `${other.id} was asked to remove ${id} and did not respond`, {
@@ -77,13 +78,15 @@ export class MemberChanges {
     if (api === null) throw new FlotillaError('NO_LEADER', 'this node does not know the address of the leader yet');
     const body = to === null ? {} : { to };
     const call = { api, id: nameOf(leader), method: 'POST', path: '/v1/leader/transfer', body } as const;
-    const response = await this.#node.callAs({ ...call, tls: this.#node.tls() }, caller).catch((cause: unknown) => {
-      if (cause instanceof FlotillaError) throw cause;
-      throw new FlotillaError('UNKNOWN_OUTCOME', `the leader ${call.id} did not respond`, {
-        hint: 'Check the leader with flotilla members, then try again.',
-        cause,
+    const response = await this.#node
+      .callAs({ ...call, tls: this.#node.tls(call.id) }, caller)
+      .catch((cause: unknown) => {
+        if (cause instanceof FlotillaError) throw cause;
+        throw new FlotillaError('UNKNOWN_OUTCOME', `the leader ${call.id} did not respond`, {
+          hint: 'Check the leader with flotilla members, then try again.',
+          cause,
+        });
       });
-    });
     return (response as { id: string }).id;
   }
 

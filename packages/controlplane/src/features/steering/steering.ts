@@ -340,18 +340,17 @@ export class Steering {
 
   #view(): SteeringView {
     const { host, feed } = this.#member;
-    const secure = this.#node.tls();
-    const scheme = secure === null ? 'http' : 'https';
+    const urlOf = (id: string, api: string): string => `${this.#node.tls(id) === null ? 'http' : 'https'}://${api}`;
     const { renewalSocket } = this.#renewals.keepAlives;
     const isAlive = (id: string): boolean => host.state.members.get(id)?.alive === true;
     return {
       node: host.nodeId,
       session: this.session,
       addresses: this.#servesAddresses ? this.#unserved.restrict(steeredAddresses(host.state, this.#own())) : [],
-      peers: this.#member.peerApis().flatMap(({ id, api }) => (isAlive(id) ? [{ id, url: `${scheme}://${api}` }] : [])),
+      peers: this.#member.peerApis().flatMap(({ id, api }) => (isAlive(id) ? [{ id, url: urlOf(id, api) }] : [])),
       needsGate: activeSteering(host.state).leaseMs < LEASE_DEFAULT_MS,
       hasQuorum: host.status().quorum,
-      ca: secure?.ca ?? [],
+      ca: this.#node.tls(null)?.ca ?? [],
       bgp: feed.accepts ? steeredBgp(host.state, host.nodeId) : null,
       services: this.#services,
       ...(renewalSocket === null ? {} : { renewalSocket }),
