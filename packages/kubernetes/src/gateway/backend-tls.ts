@@ -1,7 +1,9 @@
 /** Finds the BackendTLSPolicy of a Service port, and turns it into the TLS settings of a pool. */
 import { type Resource, resourceName, type ResourceValues } from '@flotilla/controlplane/provider';
 import { isHostName, validateCertificate } from '@flotilla/shared/schema';
+import { refusalMessage, unknownIn } from '../known-fields.ts';
 import type { Objects } from '../translator.ts';
+import { BACKEND_TLS_POLICY } from './shapes.ts';
 import { type BackendTlsPolicy, keyOf, namespaceOf, type PolicyTarget, type Problem, type Reference } from './types.ts';
 import { caBundleOf, type Secret } from '../secret.ts';
 
@@ -97,7 +99,8 @@ function checkPolicy(object: BackendTlsPolicy, objects: Objects): CheckedPolicy 
 const altNamesOf = ({ spec }: BackendTlsPolicy): string[] =>
   (spec.validation.subjectAltNames ?? []).map(({ type, hostname, uri }) => (type === 'URI' ? uri : hostname) ?? '');
 
-function unsupported({ spec: { validation, options = {} } }: BackendTlsPolicy): Problem | null {
+function unsupported({ spec }: BackendTlsPolicy): Problem | null {
+  const { validation, options = {} } = spec;
   const { hostname, subjectAltNames = [], caCertificateRefs = [], wellKnownCACertificates } = validation;
   const invalid = (message: string): Problem => ({ reason: 'Invalid', message });
   // Other implementations use options to require TLS versions or ciphers.
@@ -108,7 +111,8 @@ function unsupported({ spec: { validation, options = {} } }: BackendTlsPolicy): 
   if (!isHostName(hostname) || /(^|\.)\d+$/.test(hostname)) return invalid('hostname must be a DNS name.');
   if (subjectAltNames.some(({ type, uri = '' }) => type === 'URI' && !/^[a-z][-+.a-z\d]*:\/\/[!-~]*$/i.test(uri)))
     return invalid('A uri in subjectAltNames must have the form SCHEME://NAME, in ASCII and without spaces.');
-  return null;
+  const unknown = unknownIn(spec, BACKEND_TLS_POLICY, 'spec');
+  return unknown === null ? null : invalid(refusalMessage(unknown));
 }
 
 /** Returns the CA bundle that a reference names. */

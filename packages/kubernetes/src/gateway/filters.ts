@@ -2,6 +2,7 @@
 import type { RouteInput } from '@flotilla/controlplane/provider';
 import { type FilterInput, parseDurationMs } from '@flotilla/shared';
 import { uniqueHeaders } from './matches.ts';
+import type { PoolRetry } from './retry.ts';
 import type { BackendReference, Cors, Filter, HeaderModifier, ListenerSpec, Redirect, Rule } from './types.ts';
 
 const SUPPORTED = new Set([
@@ -26,7 +27,7 @@ export interface RuleFilters {
 
 export interface Resolver {
   /** Returns null for an invalid backend, whose mirror is left out. */
-  poolOf(backend: BackendReference, copy?: number): string | null;
+  poolOf(backend: BackendReference, copy?: number, retry?: PoolRetry): string | null;
   extension(name: string): readonly FilterInput[];
 }
 

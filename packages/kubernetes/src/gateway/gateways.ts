@@ -2,11 +2,13 @@
 import { type AddressRequest, type Resource, resourceName } from '@flotilla/controlplane/provider';
 import { canonicalIp, isIpv6 } from '@flotilla/shared';
 import { isIpv4 } from '@flotilla/shared/schema';
+import { refusalMessage, unknownIn } from '../known-fields.ts';
 import type { Invalid, Settings } from '../listener-settings/check.ts';
 import { combineSettings, NO_SETTINGS, resolveSettings } from '../listener-settings/resolve.ts';
 import type { Objects } from '../translator.ts';
 import { checkListeners, type Listener } from './listeners.ts';
 import type { References } from './references.ts';
+import { ADDRESS, GATEWAY, GATEWAY_CLASS } from './shapes.ts';
 import { type Gateway, type GatewayClass, keyOf, namespaceOf, type Problem } from './types.ts';
 
 const RANGE_ANNOTATION = 'flotilla.dev/address-range';
@@ -22,7 +24,12 @@ export interface CheckedGateway {
 }
 
 export const classProblem = ({ spec }: GatewayClass, objects: Objects): Problem | null =>
+  fieldProblem(unknownIn(spec, GATEWAY_CLASS, 'spec')) ??
   parametersProblem(resolveSettings(spec.parametersRef, objects));
+
+function fieldProblem(unknown: string | null, reason = 'UnsupportedValue'): Problem | null {
+  return unknown === null ? null : { reason, message: refusalMessage(unknown) };
+}
 
 function parametersProblem(settings: Settings | Invalid): Problem | null {
   return 'error' in settings ? { reason: 'InvalidParameters', message: settings.error } : null;
@@ -49,9 +56,11 @@ export function checkGateways(
     const resolved = settingsOf(object, gatewayClass, objects);
     const settings = 'error' in resolved ? NO_SETTINGS : resolved;
     const badAddress = addressProblem(object);
+    const unknown =
+      unknownIn(object.spec, GATEWAY, 'spec') ?? unknownIn(gatewayClass.spec, GATEWAY_CLASS, 'GatewayClass.spec');
     gateways.set(keyOf(object), {
       object,
-      notAccepted: parametersProblem(resolved) ?? badAddress,
+      notAccepted: parametersProblem(resolved) ?? badAddress ?? fieldProblem(unknown),
       addresses: badAddress === null ? addressesOf(object) : [],
       listeners: checkListeners(object, references, settings),
       settings,
@@ -67,7 +76,8 @@ function addressProblem({ spec, metadata }: Gateway): Problem | null {
   const isSupported = (spec.addresses ?? []).every(
     ({ type = 'IPAddress', value = '' }) => type === 'IPAddress' && (value === '' || isIpv4(value) || isIpv6(value)),
   );
-  return isSupported ? null : { reason, message: 'Only IP addresses, of type IPAddress, are supported.' };
+  if (!isSupported) return { reason, message: 'Only IP addresses, of type IPAddress, are supported.' };
+  return fieldProblem(unknownIn(spec.addresses, ADDRESS, 'spec.addresses'), reason);
 }
 
 const familyOf = (ip: string): AddressRequest['family'] => (isIpv6(ip) ? 'ipv6' : 'ipv4');

@@ -33,8 +33,11 @@ export const translateGateways: Translator = (objects, options, owners = []) => 
     routes.flatMap(({ kind, route }) => parentsOf(kind, route, gateways, objects)).sort(byAge),
     ({ gateway }) => gateway,
   );
-  const rulesOf = ({ kind, route, gateway }: Parent, passesThrough: boolean): Rules =>
-    translateRules(route, { kind, namespace: namespaceOf(route), gateway: gateway.object, passesThrough }, references);
+  const rulesOf = (parent: Parent, passesThrough: boolean): Rules => {
+    const { kind, route, gateway } = parent;
+    const user = { kind, namespace: namespaceOf(route), gateway: gateway.object, passesThrough };
+    return translateRules(parent, user, references);
+  };
   const warnings = objects.isDenied?.('BackendTLSPolicy') ? [POLICIES_DENIED] : [];
   const held = new Set(owners.map(ownerKey));
   const served = [...gateways.values()].map((gateway) => {

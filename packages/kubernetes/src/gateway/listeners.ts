@@ -1,10 +1,12 @@
 /** Checks the listeners of a Gateway, and merges those of each port into one Flotilla listener. */
 import { type Resource, resourceName, type ResourceValues } from '@flotilla/controlplane/provider';
 import { isHostName } from '@flotilla/shared';
+import { refusalMessage, unknownIn } from '../known-fields.ts';
 import { requiresCertificates } from '../listener-settings/apply.ts';
 import type { Settings } from '../listener-settings/check.ts';
 import { ANY_HOST, intersect, widerPatterns } from './hosts.ts';
 import type { Certificate, References } from './references.ts';
+import { LISTENER } from './shapes.ts';
 import { type Gateway, GROUP, keyOf, type ListenerSpec, namespaceOf, type Problem, type RouteKind } from './types.ts';
 
 type Protocol = 'http' | 'https' | 'tls' | 'tcp';
@@ -104,6 +106,8 @@ function unsupported(spec: ListenerSpec, gateway: Gateway): Problem | null {
     const message = `${spec.protocol} is not supported. For TCP and UDP, use a Service of type LoadBalancer.`;
     return { reason: 'UnsupportedProtocol', message };
   }
+  const unknown = unknownIn(spec, LISTENER);
+  if (unknown !== null) return { reason: 'UnsupportedValue', message: refusalMessage(unknown) };
   if (protocol === 'http' || protocol === 'tls') return null;
   const frontend = gateway.spec.tls?.frontend;
   const given = frontend?.perPort?.find(({ port }) => port === spec.port)?.tls ?? frontend?.default;

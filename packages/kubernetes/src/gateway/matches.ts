@@ -1,7 +1,9 @@
 /** Translates the matches of HTTPRoutes and GRPCRoutes, and ranks them by the precedence of the specification. */
 import type { RouteInput } from '@flotilla/controlplane/provider';
 import { regexError } from '@flotilla/shared/runtime';
-import type { GrpcMatch, HttpMatch, NamedValue } from './types.ts';
+import { unknownIn } from '../known-fields.ts';
+import { GRPC_MATCH, HTTP_MATCH, METHOD_MATCH, PATH_MATCH, VALUE_MATCH } from './shapes.ts';
+import type { GrpcMatch, HttpMatch, NamedValue, RouteKind } from './types.ts';
 
 type Conditions = NonNullable<RouteInput['match']>;
 
@@ -11,16 +13,38 @@ export interface Match {
   readonly rank: string;
   /** Why a regular expression is invalid. `conditions` then lacks it. */
   readonly error: string | null;
+  /** Describes a field or value that is not known. `conditions` then lacks the condition that has it. */
+  readonly unknown?: string;
 }
 
 const REGEX = 'RegularExpression';
 const PATTERN_MAX_CHARS = 1_024;
 /** The specification leaves the rank of expressions open. After prefixes, `/` would always hide them. */
 const PATH_CLASS = { exact: 0, regex: 1, prefix: 2 } as const;
+/** A rank begins with the class and the length of the path. */
+const PATH_RANK_CHARS = 5;
 
 const descending = (count: number, digits: number): string => String(10 ** digits - 1 - count).padStart(digits, '0');
 
-export function httpMatch({ path = {}, method, headers, queryParams }: HttpMatch): Match {
+/** A match with an unknown part precedes all others that it could precede if that part were understood. */
+export function translateMatch(kind: RouteKind, given: HttpMatch | GrpcMatch): Match {
+  const isGrpc = kind === 'GRPCRoute';
+  const translate = (match: object): Match => (isGrpc ? grpcMatch(match) : httpMatch(match));
+  const unknown = unknownIn(given, isGrpc ? GRPC_MATCH : HTTP_MATCH, 'matches[]');
+  if (unknown === null) return translate(given);
+  const { path, method, headers = [], queryParams = [] } = given as HttpMatch;
+  const knowsPath = (isGrpc ? unknownIn(method, METHOD_MATCH) : unknownIn(path, PATH_MATCH)) === null;
+  const isKnown = (value: NamedValue): boolean => unknownIn(value, VALUE_MATCH) === null;
+  const match = translate({
+    ...(knowsPath ? { path, method } : !isGrpc && { method }),
+    headers: headers.filter(isKnown),
+    queryParams: queryParams.filter(isKnown),
+  });
+  const rank = match.rank.slice(0, knowsPath ? PATH_RANK_CHARS : 0).padEnd(match.rank.length, '0');
+  return { ...match, rank, unknown };
+}
+
+function httpMatch({ path = {}, method, headers, queryParams }: HttpMatch): Match {
   const { type = 'PathPrefix', value = '/' } = path;
   const errors: string[] = [];
   const header = valueConditions(uniqueHeaders(headers), errors);
@@ -44,7 +68,7 @@ export function httpMatch({ path = {}, method, headers, queryParams }: HttpMatch
   };
 }
 
-export function grpcMatch({ method: { type, service, method } = {}, headers = [] }: GrpcMatch): Match {
+function grpcMatch({ method: { type, service, method } = {}, headers = [] }: GrpcMatch): Match {
   if (type !== REGEX && service !== undefined) {
     const path = method === undefined ? { value: `/${service}` } : { type: 'Exact', value: `/${service}/${method}` };
     return httpMatch({ path, headers });

@@ -5,8 +5,11 @@ import { portOf, type PoolRequest, servicePool, type ServicePool } from '../serv
 import type { Service } from '../services/types.ts';
 import type { EndpointSource, Objects, TranslatorOptions } from '../translator.ts';
 import { KindNeeded } from '../denied-kinds.ts';
+import { unknownIn } from '../known-fields.ts';
 import { BackendTlsPolicies, type CheckedPolicy, deniedMessage } from './backend-tls.ts';
+import { type PoolRetry, retryVariant } from './retry.ts';
 import { RouteFilters } from './route-filters.ts';
+import { REFERENCE_GRANT } from './shapes.ts';
 import { tlsSecret, type TlsSecret } from './tls-secret.ts';
 import {
   type BackendReference,
@@ -60,16 +63,17 @@ export class References {
   }
 
   /** Returns the name of the pool. Each `copy` is another pool, for a rule that has one Service with different filters. */
-  backend(user: BackendUser, reference: BackendReference, copy = 0): string | Problem {
+  backend(user: BackendUser, reference: BackendReference, copy = 0, retry?: PoolRetry): string | Problem {
     const { namespace = user.namespace, name, port = 0 } = reference;
     if (!isCoreKind(reference, 'Service'))
       return { reason: 'InvalidKind', message: `The backend ${name} must be a Service.` };
     const refusal = this.#refusal(user, { kind: 'Service', namespace, name });
     if (refusal !== null) return refusal;
     this.users.getOrInsertComputed(`${namespace}/${name}`, () => new Set()).add(user.gateway);
+    const variant = (copy === 0 ? '' : `-${copy}`) + retryVariant(retry);
     return this.#byPort.getOrInsertComputed(
-      `${user.kind} ${user.passesThrough} ${namespace}/${name}:${port} ${copy}`,
-      () => this.#pool(user, { namespace, service: name, port, variant: copy === 0 ? '' : `-${copy}` }),
+      `${user.kind} ${user.passesThrough} ${namespace}/${name}:${port} ${variant}`,
+      () => this.#pool(user, { namespace, service: name, port, variant, ...(retry && { settings: { retry } }) }),
     );
   }
 
@@ -111,7 +115,10 @@ export class References {
       servicePool(this.#objects, this.#options, {
         ...request,
         variant: (tls === undefined ? kind : `${kind}-tls`) + (request.variant ?? ''),
-        settings: tls === undefined ? plain : { upstream: { protocol: usesHttp2 ? 'h2' : 'http1', tls } },
+        settings: {
+          ...request.settings,
+          ...(tls === undefined ? plain : { upstream: { protocol: usesHttp2 ? 'h2' : 'http1', tls } }),
+        },
       });
     let result = poolWith(policy?.tls);
     // During an upgrade, the cluster would reject the list. Version 0.4.0 verified only the hostname among its names.
@@ -165,15 +172,18 @@ export class References {
     to: { readonly kind: string; readonly namespace: string; readonly name: string },
   ): Problem | null {
     if (from.namespace === to.namespace) return null;
-    const isGranted = this.#grants
-      .get(to.namespace)
-      ?.some(
-        ({ spec }) =>
-          spec.from.some((it) => it.group === GROUP && it.kind === from.kind && it.namespace === from.namespace) &&
-          spec.to.some((it) => it.group === '' && it.kind === to.kind && (it.name ?? to.name) === to.name),
-      );
-    if (isGranted === true) return null;
-    const message = `${to.kind} ${to.namespace}/${to.name} is in another namespace. Create a ReferenceGrant there for ${from.kind}s in ${from.namespace}.`;
+    const grants = (this.#grants.get(to.namespace) ?? []).filter(
+      ({ spec }) =>
+        spec.from.some((it) => it.group === GROUP && it.kind === from.kind && it.namespace === from.namespace) &&
+        spec.to.some((it) => it.group === '' && it.kind === to.kind && (it.name ?? to.name) === to.name),
+    );
+    const unknown = grants.map(({ spec }) => unknownIn(spec, REFERENCE_GRANT, 'spec'));
+    if (unknown.includes(null)) return null;
+    const advice =
+      grants.length === 0
+        ? `Create a ReferenceGrant there for ${from.kind}s in ${from.namespace}.`
+        : `In its ReferenceGrant, ${unknown[0]}. Remove it.`;
+    const message = `${to.kind} ${to.namespace}/${to.name} is in another namespace. ${advice}`;
     return { reason: 'RefNotPermitted', message };
   }
 }

@@ -124,7 +124,7 @@ function findingsOf(
   // An invalid route keeps its host names, so that a mistake does not hand them to another namespace.
   if (!rules.hasValidRule || (rejected.length > 0 && rejected.length === resources.length))
     return [holds('Accepted', { reason, message: `Not served: ${problems}. ${hosts}` }), resolved];
-  const findings = [holds('Accepted', null, hosts), resolved];
+  const findings = [holds('Accepted', null, [...rules.differences, hosts].join(' ')), resolved];
   if (problems === '') return findings;
   return [...findings, { type: 'PartiallyInvalid', status: 'True', reason, message: `Dropped Rule(s): ${problems}.` }];
 }

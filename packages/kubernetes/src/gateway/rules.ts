@@ -3,20 +3,15 @@ import { isDeepStrictEqual } from 'node:util';
 import type { RouteInput } from '@flotilla/controlplane/provider';
 import type { FilterInput } from '@flotilla/shared';
 import { FILTERS_MAX_COUNT, validateConfig } from '@flotilla/shared/schema';
+import { unknownIn } from '../known-fields.ts';
+import type { Parent } from './attachment.ts';
 import { extensionOf, filtersOf, type Resolver, rewriteOf, type RuleFilters } from './filters.ts';
 import { timeoutsOf, translateFilters, withRedirect } from './filters.ts';
-import { grpcMatch, httpMatch, type Match } from './matches.ts';
+import { type Match, translateMatch } from './matches.ts';
 import { type BackendUser, EMPTY_POOL, type References } from './references.ts';
-import {
-  type Filter,
-  type GrpcMatch,
-  type HttpMatch,
-  type Problem,
-  type Redirect,
-  type Route,
-  type RouteKind,
-  type Rule,
-} from './types.ts';
+import { retryDifferences, retryOf } from './retry.ts';
+import { PARENT, ROUTE, RULE, TLS_RULE } from './shapes.ts';
+import type { Filter, Problem, Redirect, RouteKind, Rule } from './types.ts';
 import { splitOf } from './weights.ts';
 
 export interface Entry {
@@ -33,6 +28,8 @@ export interface Rules {
   readonly unresolved: Problem | null;
   /** One message for each rule that is not served. */
   readonly invalid: readonly string[];
+  /** One message for each setting of a served rule that does not apply as it is written. */
+  readonly differences: readonly string[];
   readonly hasValidRule: boolean;
 }
 
@@ -46,7 +43,7 @@ interface CheckedRule {
   /** The status of requests that cannot be served. */
   readonly status: number;
   readonly error: string | null;
-  /** Whether the rule has a RouteFilter, or a filter that cannot be applied. Either may have been meant to restrict access. */
+  /** Whether the rule has a RouteFilter, an unknown part, or a filter that cannot be applied. Each may have been meant to restrict access. */
   readonly isRestricted: boolean;
 }
 
@@ -66,11 +63,11 @@ const DEFAULT_RULES: readonly Rule[] = [{}];
 /** Compiling expressions and validating is too slow to repeat for all routes after each change. */
 const checkedRules = new WeakMap<Rule, CheckedRule>();
 
-export function translateRules(route: Route, user: BackendUser, references: References): Rules {
+export function translateRules({ route, reference }: Parent, user: BackendUser, references: References): Rules {
   const { kind } = user;
   const problems: Problem[] = [];
-  const poolOf: Resolver['poolOf'] = (backend, copy) => {
-    const result = references.backend(user, backend, copy);
+  const poolOf: Resolver['poolOf'] = (backend, copy, retry) => {
+    const result = references.backend(user, backend, copy, retry);
     if (typeof result === 'string') return result;
     problems.push(result);
     return null;
@@ -83,22 +80,29 @@ export function translateRules(route: Route, user: BackendUser, references: Refe
   };
   const resolver: Resolver = { poolOf, extension: (name) => resolve(name) ?? [] };
   const rules = route.spec.rules ?? DEFAULT_RULES;
+  const unknown = unknownIn(route.spec, ROUTE, 'spec') ?? unknownIn(reference, PARENT, 'spec.parentRefs[]');
   const invalid: string[] = [];
+  const differences: string[] = [];
   const entries = rules.flatMap((rule, index): Entry[] => {
     const position = (match: number): string => `${String(index).padStart(2, '0')}.${String(match).padStart(2, '0')}`;
     if (kind === 'TLSRoute') {
       const weights = weightsOf(sharesOf(rule, NO_FILTERS, resolver));
-      return [{ position: position(0), rank: '0', route: weights.size > 0 ? splitOf(weights) : { pool: EMPTY_POOL } }];
+      const error = unknown ?? unknownIn(rule, TLS_RULE);
+      if (error !== null) invalid.push(`rules[${index}]: ${error}`);
+      const action = weights.size > 0 && error === null ? splitOf(weights) : { pool: EMPTY_POOL };
+      return [{ position: position(0), rank: '0', route: action }];
     }
     const checked = checkedRules.getOrInsertComputed(rule, () => checkRule(kind, rule));
-    const { matches, isRestricted, redirect, status } = checked;
+    const { matches, redirect, status } = checked;
+    const isRestricted = checked.isRestricted || unknown !== null;
     const isResolved = !checked.extensions.map(resolve).includes(null);
     const shares = sharesOf(rule, checked.filters, resolver);
     const wanted = checked.error === null && isResolved ? actionOf(rule, checked, shares, resolver) : null;
-    const error =
-      (wanted?.filters?.length ?? 0) > FILTERS_MAX_COUNT ? `has more than ${FILTERS_MAX_COUNT} filters` : checked.error;
+    const isTooLong = (wanted?.filters?.length ?? 0) > FILTERS_MAX_COUNT;
+    const error = unknown ?? (isTooLong ? `has more than ${FILTERS_MAX_COUNT} filters` : checked.error);
     if (error !== null) invalid.push(`rules[${index}]: ${error}`);
     const isServed = wanted !== null && error === null;
+    if (isServed) differences.push(...retryDifferences(rule).map((text) => `In rules[${index}].retry, ${text}.`));
     const action = isServed ? wanted : { respond: { status, body: INVALID_RULE } };
     return matches.flatMap(({ conditions, rank, error: matchError }, at) => {
       // Without its invalid expression, a match includes more requests. Only a restriction justifies failing them.
@@ -108,20 +112,22 @@ export function translateRules(route: Route, user: BackendUser, references: Refe
     });
   });
   const hasValidRule = invalid.length === 0 || invalid.length < rules.length;
-  return { entries, unresolved: problems[0] ?? null, invalid, hasValidRule };
+  return { entries, unresolved: problems[0] ?? null, invalid, differences, hasValidRule };
 }
 
 /** Returns the backends with a positive weight, by pool. Invalid backends count as `EMPTY_POOL`. */
-function sharesOf({ backendRefs = [] }: Rule, { byBackend }: RuleFilters, resolver: Resolver): Map<string, Share> {
+function sharesOf(rule: Rule, { byBackend }: RuleFilters, resolver: Resolver): Map<string, Share> {
+  const { backendRefs = [] } = rule;
+  const retry = retryOf(rule);
   const shares = new Map<string, Share>();
   for (const [at, backend] of backendRefs.entries()) {
     const { weight = 1 } = backend;
     const filters = byBackend[at] ?? [];
-    let pool = resolver.poolOf(backend) ?? EMPTY_POOL;
+    let pool = resolver.poolOf(backend, 0, retry) ?? EMPTY_POOL;
     if (weight === 0) continue;
     // Filters are selected by the pool, so a Service needs another pool for other filters.
     if (pool !== EMPTY_POOL && !isDeepStrictEqual(shares.get(pool)?.filters ?? filters, filters))
-      pool = resolver.poolOf(backend, at) ?? EMPTY_POOL;
+      pool = resolver.poolOf(backend, at, retry) ?? EMPTY_POOL;
     shares.set(pool, { weight: (shares.get(pool)?.weight ?? 0) + weight, filters });
   }
   return shares;
@@ -151,12 +157,16 @@ function actionOf(
   return { ...splitOf(weightsOf(valid)), ...rewriteOf(common), ...timeoutsOf(rule), ...withFilters(translated) };
 }
 
+/** A backend with the weight 0 gets no requests, so its other fields concern none. */
+function unknownOfRule(rule: Rule, matches: readonly Match[]): string | undefined {
+  const backendRefs = rule.backendRefs?.map((backend) => (backend.weight === 0 ? {} : backend));
+  return unknownIn({ ...rule, backendRefs }, RULE) ?? matches.find(({ unknown }) => unknown !== undefined)?.unknown;
+}
+
 function checkRule(kind: RouteKind, rule: Rule): CheckedRule {
-  const translated = (rule.matches?.length ? rule.matches : [{}]).map((match) =>
-    kind === 'GRPCRoute' ? grpcMatch(match as GrpcMatch) : httpMatch(match as HttpMatch),
-  );
-  const matches = translated.map(checkMatch);
-  const filters = filtersOf(rule);
+  const matches = (rule.matches?.length ? rule.matches : [{}]).map((match) => checkMatch(translateMatch(kind, match)));
+  const given = filtersOf(rule);
+  const filters = typeof given === 'string' ? given : (unknownOfRule(rule, matches) ?? given);
   // The specification requires UNAVAILABLE for gRPC, which is how its clients report status 503.
   const status = kind === 'GRPCRoute' ? 503 : 500;
   if (typeof filters === 'string')

@@ -1,4 +1,4 @@
-/** The fields of Gateway API v1.6 that are read. The API server has validated them, but may have set no defaults. */
+/** The fields of Gateway API v1.7 that are read. The API server has validated them, but may have set no defaults. */
 import type { KubernetesObject } from '../translator.ts';
 
 export const GROUP = 'gateway.networking.k8s.io';
@@ -160,6 +160,7 @@ export interface Rule {
   readonly filters?: readonly Filter[];
   readonly backendRefs?: readonly BackendReference[];
   readonly timeouts?: { readonly request?: string; readonly backendRequest?: string };
+  readonly retry?: { readonly attempts?: number; readonly codes?: readonly number[]; readonly backoff?: string };
 }
 
 export interface Route extends KubernetesObject {

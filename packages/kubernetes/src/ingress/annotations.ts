@@ -3,12 +3,38 @@ import type { Ingress } from './types.ts';
 
 const PREFIX = 'nginx.ingress.kubernetes.io/';
 
-/** It is deliberately broad, so that misspelled and future annotations also close an Ingress. */
-const RESTRICTS_ACCESS =
+const names = (list: string): RegExp => new RegExp(`^(?:${list.trim().split(/\s+/).join('|')})$`);
+
+/** These only tune a restriction that another annotation turns on. */
+const TUNING = names(`
+  auth-cache-(?:key|duration) auth-keepalive(?:-share-vars|-requests|-timeout)? auth-always-set-cookie
+  auth-request-redirect auth-realm auth-secret-type auth-signin(?:-redirect-param)? auth-response-headers auth-method
+  limit-(?:rate|rate-after|burst-multiplier|whitelist|allowlist) modsecurity-transaction-id`);
+/** The annotations of all releases of ingress-nginx that restrict nothing, and common names that it ignores too. */
+const HARMLESS = names(`
+  affinity(?:-mode|-canary-behavior)? session-cookie-(?:change-on-failure|conditional-samesite-none|domain|expires)
+  session-cookie-(?:hash|max-age|name|path|samesite|secure) canary-(?:by-cookie|weight|weight-total)
+  canary-by-header(?:-value|-pattern)? cors-allow-(?:origin|methods|headers|credentials) cors-(?:expose-headers|max-age)
+  load-balance service-upstream upstream-hash-by(?:-subset|-subset-size)? upstream-(?:max-fails|fail-timeout)
+  custom-http-errors custom-headers default-backend disable-proxy-intercept-errors http2-push-preload
+  preserve-trailing-slash relative-redirects use-port-in-redirects add-base-url base-url-scheme
+  proxy-cookie-(?:domain|path) proxy-redirect-(?:from|to) proxy-next-upstream(?:-timeout|-tries)? proxy-http-version
+  connection-proxy-header client-body-buffer-size proxy-(?:buffers-number|busy-buffers-size|max-temp-file-size)
+  proxy-ssl-(?:ciphers|name|protocols|server-name|verify-depth) ssl-(?:ciphers|prefer-server-ciphers)
+  fastcgi-(?:index|params-configmap) mirror-(?:request-body|target|host|uri) secure-backends grpc-backend
+  enable-(?:access-log|rewrite-log|opentelemetry|opentracing|influxdb) influxdb-(?:measurement|port|host|server-name)
+  (?:opentelemetry|opentracing)-trust-incoming-span opentelemetry-operation-name
+  client-max-body-size client-(?:body|header)-timeout client-header-buffer-size large-client-header-buffers
+  send-timeout keep-alive keepalive-timeout upstream-keepalive-(?:connections|requests|timeout) use-forwarded-headers
+  websocket-services enable-websockets? hsts(?:-max-age|-include-subdomains|-preload)? server-tokens use-gzip use-http2`);
+/** The restrictions of ingress-nginx that Flotilla lacks, and that a value can switch off. */
+const SWITCHABLE = names(`
+  satisfy enable-(?:global-auth|modsecurity|owasp-core-rules) (?:auth|modsecurity|stream)-snippet
+  proxy-ssl-(?:secret|verify) auth-(?:secret|proxy-set-headers) global-rate-limit
+  auth-tls-(?:verify-client|verify-depth|error-page|match-cn|pass-certificate-to-upstream)`);
+/** Annotations for other controllers have no effect in ingress-nginx either. They count only if their name matches this. */
+const SUGGESTS_RESTRICTION =
   /auth|snippet|modsec|owasp|waf|satisfy|(white|black|allow|deny)-?list|source-range|limit|proxy-ssl-(secret|verify$)|middlewares|plugins|policies|jwt|allow-http|ssl-passthrough/i;
-/** These look like restrictions, but only tune one. */
-const TUNING =
-  /^(auth-(cache-|keepalive|always-set-cookie|request-redirect|realm|secret-type|signin|response-headers|method)|limit-(rate|burst-multiplier|whitelist|allowlist)|modsecurity-transaction-id)/;
 const OTHER_CONTROLLERS =
   /^(([\w-]+\.)*ingress\.kubernetes\.io|nginx\.(org|com)|haproxy(-ingress\.github\.io|\.org|\.com)|konghq\.com)\//;
 
@@ -63,13 +89,17 @@ export class Annotations {
     if (key !== undefined) throw new Refusal(`${key} is not supported, and may restrict access; remove or replace it`);
   }
 
-  /** Throws if an annotation that has not been read could restrict access, and warns about the others. */
+  /** Throws unless all annotations that have not been read are known to be harmless, and warns about those. */
   checkUnread(): void {
     for (const [key, value] of Object.entries(this.#all)) {
       const isOurs = key.startsWith(PREFIX);
       const name = key.slice(key.indexOf('/') + 1);
       if (isOurs ? this.#read.has(name) : !OTHER_CONTROLLERS.test(key)) continue;
-      if (RESTRICTS_ACCESS.test(name) && !TUNING.test(name) && !isSwitchedOff(name, value.trim()))
+      const isOff = isSwitchedOff(name, value.trim());
+      const isHarmless = isOurs
+        ? HARMLESS.test(name) || (isOff && SWITCHABLE.test(name))
+        : isOff || !SUGGESTS_RESTRICTION.test(name);
+      if (!isHarmless && !TUNING.test(name))
         throw new Refusal(`${key} is not supported, and may restrict access; remove or replace it`);
       if (isOurs) this.warnings.push(`${name} is not supported, and is ignored.`);
     }

@@ -3,10 +3,11 @@ import { type Resource, resourceName } from '@flotilla/controlplane/provider';
 import { requiresCertificates, withSettings } from '../listener-settings/apply.ts';
 import { meansSettings, resolveSettings } from '../listener-settings/resolve.ts';
 import type { HostOwners } from '../host-owners.ts';
+import { refusalMessage, unknownIn } from '../known-fields.ts';
 import { addAddress, translateClass, type TranslatedClass } from './ingress-class.ts';
 import type { Output } from './output.ts';
 import { settingsOf } from './settings.ts';
-import type { Ingress, IngressClass } from './types.ts';
+import { CLASS_SHAPE, type Ingress, type IngressClass } from './types.ts';
 
 export function translateWithSettings(
   ingressClass: IngressClass,
@@ -17,10 +18,11 @@ export function translateWithSettings(
   const { name } = ingressClass.metadata;
   const parameters = ingressClass.spec?.parameters;
   const reference = parameters && { ...parameters, group: parameters.apiGroup ?? '' };
+  const unknown = unknownIn(ingressClass.spec, CLASS_SHAPE, 'spec');
   // A class that was taken over from another controller may still have the parameters of that one.
-  if (reference === undefined || !meansSettings(reference))
+  if (unknown === null && (reference === undefined || !meansSettings(reference)))
     return translateClass(ingressClass, ingresses, output, { owners });
-  const settings = resolveSettings(reference, output.objects);
+  const settings = unknown === null ? resolveSettings(reference, output.objects) : { error: refusalMessage(unknown) };
   if ('error' in settings) {
     output.warn(ingressClass, 'InvalidParameters', `No Ingress of this class is served. ${settings.error}`);
     for (const ingress of ingresses)

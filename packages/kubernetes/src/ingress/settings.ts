@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { ResourceValues, RouteInput } from '@flotilla/controlplane/provider';
 import { BODY_MAX_BYTES, DURATION_MAX_MS, PIN_TTL_MAX_MS, validateConfig } from '@flotilla/shared/schema';
+import { unknownIn } from '../known-fields.ts';
 import { Annotations, Refusal } from './annotations.ts';
 import { type AuthServer, authServerOf, type BasicAuth, basicAuthOf } from './authentication.ts';
 import { bufferingOf, headerBytesOf, sizeBytes } from './buffers.ts';
@@ -10,7 +11,7 @@ import { filtersOf } from './filters.ts';
 import { pathError, textOf } from './paths.ts';
 import { type HeaderEdit, snippetFilters, snippetOf, withHidden } from './snippets.ts';
 import { isUrl, rewriteTemplate, urlTemplate } from './templates.ts';
-import type { Filter, Ingress } from './types.ts';
+import { type Filter, type Ingress, INGRESS_SHAPE } from './types.ts';
 
 type Pool = ResourceValues['pool'];
 
@@ -107,6 +108,8 @@ function readSettings(ingress: Ingress, policy: ClassPolicy): Settings {
   };
   try {
     if (isCanary) throw new Refusal('canaries are not supported; split the traffic with an HTTPRoute');
+    const unknown = unknownIn(ingress.spec, INGRESS_SHAPE, 'spec');
+    if (unknown !== null) throw new Refusal(`${unknown}, and may restrict access; remove it`);
     const clientAuth = clientAuthOf(annotations, ingress.metadata.namespace ?? '');
     const serverEdits = snippetOf(annotations, 'server-snippet', policy.allowsSnippets);
     // An unknown annotation of this family would restrict the whole host.

@@ -1,5 +1,6 @@
 /** The fields of Ingresses and Secrets that Flotilla reads. */
 import type { RouteInput } from '@flotilla/controlplane/provider';
+import { fields } from '../known-fields.ts';
 import type { KubernetesObject } from '../translator.ts';
 
 export interface IngressBackend {
@@ -25,6 +26,24 @@ export interface Ingress extends KubernetesObject {
   };
   readonly status?: { readonly loadBalancer?: { readonly ingress?: readonly { readonly ip?: string }[] } };
 }
+
+const BACKEND = { ...fields('resource'), service: { ...fields('name'), port: fields('name', 'number') } };
+
+/** The fields and values of `spec` that Flotilla knows. */
+export const INGRESS_SHAPE = {
+  ...fields('ingressClassName'),
+  defaultBackend: BACKEND,
+  tls: fields('hosts', 'secretName'),
+  rules: {
+    ...fields('host'),
+    http: { paths: { ...fields('path'), pathType: ['Exact', 'Prefix', 'ImplementationSpecific'], backend: BACKEND } },
+  },
+};
+
+export const CLASS_SHAPE = {
+  ...fields('controller'),
+  parameters: fields('apiGroup', 'kind', 'scope', 'namespace', 'name'),
+};
 
 export interface IngressClass extends KubernetesObject {
   readonly spec?: {
