@@ -18,6 +18,7 @@ export interface ImportOptions {
   readonly root?: string | undefined;
   readonly format?: Format | undefined;
   readonly environment?: ImportContext['environment'];
+  readonly haproxyVersion?: string | undefined;
 }
 
 export interface ImportResult extends Validation {
@@ -42,10 +43,10 @@ const SECRETS_WARNING = 'The configuration contains passwords or their hashes. K
 
 /** Each path is a file, a directory, or `-` for standard input. */
 export async function importFiles(paths: readonly string[], options: ImportOptions = {}): Promise<ImportResult> {
-  const { root = null, environment = {} } = options;
+  const { root = null, environment = {}, haproxyVersion } = options;
   const { sources, notes } = readSources(paths, options.format);
   const [draft, report] = [new Draft(), new Report()];
-  const context = { draft, report, files: new Files(root, notes), environment };
+  const context = { draft, report, files: new Files(root, notes), environment, haproxyVersion };
   for (const format of FORMATS) {
     const own = sources.filter((source) => source.format === format);
     // Priorities of virtual addresses only have a meaning if all machines are compared.

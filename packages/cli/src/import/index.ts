@@ -12,6 +12,10 @@ export function importCommand(): Command {
     .option('--root <dir>', 'directory that stands for / in the paths of includes, certificates and lists')
     .addOption(new Option('--from <format>', 'format of all files, if it is not recognized').choices(FORMATS))
     .option(
+      '--haproxy-version <version>',
+      'release of HAProxy that reads the files, for its defaults and .if; 3.2 if omitted',
+    )
+    .option(
       '--replay <log>',
       'instead of the configuration, list the requests of an HAProxy log that would be handled differently',
     )
@@ -19,7 +23,7 @@ export function importCommand(): Command {
       new Option(
         '--check-ingresses',
         'instead, read Kubernetes objects and list the Ingresses that would be refused or differ',
-      ).conflicts(['from', 'root', 'replay']),
+      ).conflicts(['from', 'root', 'haproxyVersion', 'replay']),
     )
     .option('--class <name>', 'with --check-ingresses, check only the Ingresses of this class')
     .option('--header-snippets', 'with --check-ingresses, allow snippets that only change headers')
@@ -40,5 +44,5 @@ export function importCommand(): Command {
       'import --check-ingresses --class nginx objects.json',
     )
     .notes(`The configuration goes to standard output, and a report on what needs attention to standard error. Nothing is applied.
-Exit codes: 0 ready to review, 1 routes or servers are closed or missing, replayed requests differ, or an Ingress would be refused or differ, 78 the result is invalid.`);
+Exit codes: 0 ready to review, 1 the report lists something as unsupported or closed, replayed requests differ, or an Ingress would be refused or differ, 78 the result is invalid.`);
 }

@@ -1,12 +1,19 @@
 /** Runs `flotilla import`: prints the configuration and the report, and determines the exit code. */
 import { statSync } from 'node:fs';
-import { ImportError, importFiles, type ImportOptions, type ImportResult, loadReplay } from '@flotilla/importer';
+import {
+  ImportError,
+  importFiles,
+  type ImportOptions,
+  type ImportResult,
+  loadReplay,
+  type Outcome,
+} from '@flotilla/importer';
 import { EXIT } from '@flotilla/shared';
 import { CliError } from '../cli-error.ts';
 import { type OutputFormat, remark, renderValue, writeOut } from '../output/index.ts';
 import { countOutcomes, needsAttention, reportText } from './report-text.ts';
 
-export interface CommandOptions extends Pick<ImportOptions, 'root'> {
+export interface CommandOptions extends Pick<ImportOptions, 'root' | 'haproxyVersion'> {
   readonly from?: ImportOptions['format'];
   readonly output: OutputFormat;
   readonly all?: boolean;
@@ -26,16 +33,18 @@ export async function runImport(paths: readonly string[], options: CommandOption
 }
 
 async function importAndPrint(paths: readonly string[], options: CommandOptions): Promise<void> {
-  const { replay, root } = options;
+  const { replay, root, haproxyVersion } = options;
   if (replay === '-' && paths.includes('-'))
     throw new CliError(EXIT.usage, 'standard input cannot be both a configuration and the log');
   if (root !== undefined && statSync(root, { throwIfNoEntry: false })?.isDirectory() !== true)
     throw new CliError(EXIT.usage, `--root must be a directory, but ${root} is not`);
+  if (haproxyVersion !== undefined && !/^\d+\.\d+(?:[.-]|$)/.test(haproxyVersion))
+    throw new CliError(EXIT.usage, '--haproxy-version must be a release such as 3.2; run haproxy -v to see yours');
   const result = await importFiles(paths, { ...options, format: options.from, environment: process.env });
   const { findings, notes, warnings, errors, unreadableFiles, closed, nodeSettings } = result;
   if (replay === undefined) writeOut(result.yaml);
   const listed = options.quiet === true ? findings.filter(needsAttention) : findings;
-  const isUnsafe = findings.some(({ outcome }) => outcome === 'unsafe');
+  const has = (wanted: Outcome): boolean => findings.some(({ outcome }) => outcome === wanted);
   const directives = listed.map(({ directive, ...finding }) => ({ ...directive, ...finding }));
   const report = {
     summary: countOutcomes(findings),
@@ -60,12 +69,15 @@ async function importAndPrint(paths: readonly string[], options: CommandOptions)
   if (errors.length > 0)
     return fail(EXIT.configuration, 'the result is invalid. Correct the errors above in the source or in the result.');
   if (replay !== undefined) await replayAndPrint(replay, result);
-  if (isUnsafe) fail(EXIT.failure, 'some restrictions are unsupported. Their routes stay closed until you edit them.');
+  if (has('unsafe'))
+    fail(EXIT.failure, 'some restrictions are unsupported. Their routes stay closed until you edit them.');
   else if (closed.length > 0)
     fail(
       EXIT.failure,
       'some routes are closed or have no backends, or servers are missing. Edit them before you apply the result.',
     );
+  else if (has('unsupported'))
+    fail(EXIT.failure, 'some directives are unsupported, so the result lacks them. Replace them before you apply it.');
 }
 
 /** Throws if a request would be handled differently, or if none could be compared. */

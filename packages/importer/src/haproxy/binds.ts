@@ -1,5 +1,6 @@
 /** Reads the `bind` lines of a frontend, and groups those that one listener can serve. */
 import { canonicalIp, PORT_MAX } from '@flotilla/shared';
+import { hasKnownValue } from './forms.ts';
 import type { Statement } from './parse.ts';
 import type { Scope } from './scope.ts';
 import { CIPHERS } from './sections.ts';
@@ -17,7 +18,7 @@ export interface BindGroup {
 const WITH_VALUE = wordSet(
   'accept-netscaler-cip alpn backlog ca-file ca-ignore-err ca-sign-file ca-sign-pass ca-verify-file ciphers ciphersuites',
   'client-sigalgs crl-file crt crt-ignore-err crt-list curves default-crt ecdhe expose-fd gid group guid-prefix id',
-  'idle-ping interface label level maxconn mode mss name namespace nbconn nice npn process proto severity-output shards',
+  'http-hardening idle-ping interface label level maxconn mode mss name namespace nbconn nice npn process proto severity-output shards',
   'sigalgs ssl-max-ver ssl-min-ver tcp-ut thread tls-ticket-keys uid user verify',
 );
 const FLAG = new RegExp(
@@ -47,9 +48,12 @@ const REMARKS: readonly (readonly [RegExp, 'different' | 'unsupported' | 'close'
 ];
 
 /** Closes the scope if the option is, or may be, a restriction. */
-export function auditBindOption(scope: Scope, { keyword, statement }: Option): void {
+export function auditBindOption(scope: Scope, option: Option): void {
+  const { keyword, statement } = option;
   const [, outcome, message = ''] = REMARKS.find(([pattern]) => pattern.test(keyword)) ?? [];
-  if (outcome === 'close') scope.close(statement, message);
+  if (!hasKnownValue(option))
+    scope.close(statement, `This value of "${keyword}" is not known, and may restrict access.`);
+  else if (outcome === 'close') scope.close(statement, message);
   else if (outcome !== undefined) scope.report[outcome](statement, message);
   else if (!WITH_VALUE.has(keyword) && !FLAG.test(keyword)) {
     scope.close(statement, `The option "${keyword}" is not known, and may restrict access.`);

@@ -2,13 +2,14 @@
 import type { ImportContext, Translator } from '../translation/context.ts';
 import { assumedHttp, backendNames } from './assumed-mode.ts';
 import { reportDefaults } from './defaults.ts';
+import { readHardening } from './hardening.ts';
 import { OMISSIBLE, STATS } from './keywords.ts';
 import { type Frontends, translateFrontend } from './listeners.ts';
 import type { Proxies, Proxy } from './model.ts';
 import { allOf, lastOf, type Parsed, parse, type Section, type Statement } from './parse.ts';
 import { Pools } from './pools.ts';
 import type { Shared } from './scope.ts';
-import { accountForRest } from './sections.ts';
+import { accountForRest, isKnownGlobal } from './sections.ts';
 
 /** The port for servers without one, in pools that no listener uses. */
 const PLACEHOLDER_PORT = 80;
@@ -79,7 +80,7 @@ function readProxies(
   return { frontends, backends };
 }
 
-function sharedOf({ sections, damaged }: Parsed, backends: Shared['backends'], context: ImportContext): Shared {
+function sharedOf({ sections, damaged, strays }: Parsed, backends: Shared['backends'], context: ImportContext): Shared {
   const statements = sections.filter(({ kind }) => kind === 'global').flatMap((section) => section.statements);
   const header = { file: '', line: 0, text: 'global', words: ['global'] };
   const named = new Map(sections.map((section) => [`${section.kind} ${section.name}`, section]));
@@ -87,7 +88,18 @@ function sharedOf({ sections, damaged }: Parsed, backends: Shared['backends'], c
   const isTransparent = sections.some((it) =>
     it.statements.some(({ words }) => OTHER_DESTINATION.test(words.join(' '))),
   );
-  return { context, global, backends, damaged, isTransparent, section: (kind, name) => named.get(`${kind} ${name}`) };
+  const unknown = [...strays, ...statements.filter((statement) => !isKnownGlobal(statement))];
+  const hardening = readHardening(sections, context.haproxyVersion);
+  return {
+    context,
+    global,
+    backends,
+    damaged,
+    unknown,
+    hardening,
+    isTransparent,
+    section: (kind, name) => named.get(`${kind} ${name}`),
+  };
 }
 
 export const translateHaproxy: Translator = (sources, context) => {

@@ -1,4 +1,5 @@
 /** Accounts for the statements of proxies that have no field of their own in Flotilla, and for unknown ones. */
+import { hasKnownForm } from './forms.ts';
 import type { Statement } from './parse.ts';
 import { isRule } from './rules/index.ts';
 import type { Scope } from './scope.ts';
@@ -9,6 +10,8 @@ export const STATS = 'The dashboard and /metrics on the admin port replace the s
 export const LOGS = 'Nodes write JSON logs to standard output; see docs/monitoring.md.';
 export const TUNING = 'Flotilla manages sockets and buffers itself.';
 export const ALERTS = 'Flotilla sends no mail. Alert on its metrics instead; see docs/monitoring.md.';
+export const UNKNOWN = 'This directive is not known, and may restrict access.';
+const UNKNOWN_FORM = 'This form of the directive is not known, and may restrict access.';
 export const REPLICATED = 'The cluster replicates sessions and the state of backends.';
 
 /** Matches a statement that starts with one of the alternatives, which are regular expressions. */
@@ -24,7 +27,7 @@ const TRANSLATED = starting(
   '(?:cli|con|srv)timeout|redispatch|redisp|force-persist|ignore-persist|persist|dynamic-cookie-key',
   'option (?:httpchk|smtpchk|ssl-hello-chk|(?:tcp|redis|mysql|pgsql|ldap|spop|external)-check)',
   'option (?:allbackups|redispatch|abortonclose|persist)',
-  '(?:no|default) .*',
+  'option http-restrict-req-hdr-names (?:preserve|delete)',
 );
 
 const ENTRIES: readonly Entry[] = [
@@ -82,7 +85,7 @@ const ENTRIES: readonly Entry[] = [
     'different',
     'Flotilla has no workarounds for invalid HTTP. Test the clients and servers that needed this.',
   ],
-  [starting('email-alert'), 'unsupported', ALERTS],
+  [starting('email-alert'), 'different', ALERTS],
   [starting('filter cache'), 'notNeeded', 'See the outcome of `cache-use` and `cache-store`.'],
   [starting('filter bwlim-(?:in|out)'), 'unsupported', 'Flotilla does not limit bandwidth.'],
   [starting('rate-limit sessions'), 'unsupported', 'Use a `rate-limit` filter, or `maxConnections` for TCP.'],
@@ -99,11 +102,10 @@ const ENTRIES: readonly Entry[] = [
   [starting('use-fcgi-app|filter fcgi-app'), 'close', 'Flotilla has no FastCGI. Put a web server in between.'],
   [starting('filter'), 'close', 'This filter may restrict access. Replace it with `forward-auth` or a plug-in.'],
   [
-    starting('option (?:checkcache|http-restrict-req-hdr-names (?:delete|reject))'),
+    starting('option (?:checkcache|http-restrict-req-hdr-names)'),
     'close',
     'Flotilla does not check these headers. Use a plug-in.',
   ],
-  [starting('option http-restrict-req-hdr-names'), 'notNeeded', 'Flotilla preserves these headers too.'],
 ];
 
 /** If one of these is damaged, leaving it out grants no access. */
@@ -111,7 +113,10 @@ export const OMISSIBLE = starting('bind|server|server-template|maxconn|timeout|r
 
 /** Whether other modules handle the statement if it has an effect. */
 export function isTranslatable(statement: Statement): boolean {
-  return isRule(statement) || TRANSLATED.test(statement.words.join(' '));
+  const [first, ...rest] = statement.words;
+  if (first !== 'no' && first !== 'default') return isRule(statement) || TRANSLATED.test(statement.words.join(' '));
+  // Turning a setting off is understood only if the setting is.
+  return isTranslatable({ ...statement, words: rest }) || ENTRIES.some(([pattern]) => pattern.test(rest.join(' ')));
 }
 
 /** Records the outcome of the proxy's statements that no other module translates. It can close the proxy. */
@@ -124,11 +129,12 @@ export function auditStatements(scope: Scope): void {
     const [, outcome, message = ''] = ENTRIES.find(([pattern]) => pattern.test(line)) ?? [];
     const damage = scope.shared.damaged.get(statement);
     if (damage !== undefined && outcome !== 'notNeeded') scope.close(statement, damage);
+    else if (!hasKnownForm(statement.words)) scope.close(statement, UNKNOWN_FORM);
     else if (statement === section.header) scope.report.translated(statement);
     else if (isTranslatable(statement)) continue;
     else if (negations.some((no) => no.words.join(' ') === `no ${line}` && all.indexOf(no) > all.indexOf(statement))) {
       scope.report.notNeeded(statement, 'A later `no` turns it off.');
-    } else if (outcome === undefined) scope.close(statement, 'This directive is not known, and may restrict access.');
+    } else if (outcome === undefined) scope.close(statement, UNKNOWN);
     else if (outcome === 'close') scope.close(statement, message);
     else scope.report[outcome](statement, message);
   }

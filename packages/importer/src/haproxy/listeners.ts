@@ -2,7 +2,8 @@
 import type { Listener } from '../translation/draft.ts';
 import { allowHeaders } from '../translation/header-limit.ts';
 import { auditBindOption, type BindGroup, readBinds } from './binds.ts';
-import { auditStatements } from './keywords.ts';
+import { dropsUnderscores } from './hardening.ts';
+import { auditStatements, UNKNOWN } from './keywords.ts';
 import type { Proxies, Proxy } from './model.ts';
 import { allOf, lastOf } from './parse.ts';
 import { type Backend, closingOption, type Pools } from './pools.ts';
@@ -202,7 +203,11 @@ function listenerOf(frontends: Frontends, frontend: Scope, group: BindGroup, por
   }
   applyTimeouts(scope, listener, pools);
   applyLimits(scope, listener, group);
-  if (proxy.mode === 'http') applyBuffers(scope, listener, pools);
+  if (proxy.mode === 'http') {
+    applyBuffers(scope, listener, pools);
+    const backends = backendsOf(listener, pools).map((backend) => backend.scope);
+    if (!dropsUnderscores(scope, statements[0], options, backends)) listener.dropUnderscoreHeaders = false;
+  }
   applyAbort(scope, listener, pools);
   const closing = closingOption(scope);
   if (closing !== null && backendsOf(listener, pools).some(({ fields }) => fields.upstream?.keepAliveMs !== 0)) {
@@ -228,6 +233,7 @@ function listenerOf(frontends: Frontends, frontend: Scope, group: BindGroup, por
 export function translateFrontend(frontends: Frontends, proxy: Proxy): Listener[] {
   const scope = new Scope(frontends.shared, proxy, 'frontend');
   auditStatements(scope);
+  for (const statement of frontends.shared.unknown) scope.close(statement, UNKNOWN);
   const listeners: Listener[] = [];
   for (const group of readBinds(scope)) {
     for (let { port } = group; port <= group.lastPort; port++) {

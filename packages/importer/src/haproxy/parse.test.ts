@@ -39,7 +39,7 @@ it.each([
   ['feature(QUIC)', null],
   ['(1', null],
 ])('evaluates the condition %s', (condition, value) => {
-  expect(evaluate(condition, (name) => ENVIRONMENT[name])).toBe(value);
+  expect(evaluate(condition, (name) => ENVIRONMENT[name], '3.2')).toBe(value);
 });
 
 it.each([

@@ -24,13 +24,15 @@ export interface Parsed {
   readonly sections: Section[];
   /** The statements whose words are incomplete because of a syntax error or an unset variable, with the advice. */
   readonly damaged: Map<Statement, string>;
+  /** The statements before the first known section. */
+  readonly strays: Statement[];
 }
 
 const PROXY_KINDS = new Set(['frontend', 'backend', 'listen']);
 const SECTION_KINDS = new Set([
   ...PROXY_KINDS,
   ...'global defaults userlist peers resolvers mailers cache program http-errors ring log-forward'.split(' '),
-  ...'fcgi-app crt-store traces acme log-profile'.split(' '),
+  ...'fcgi-app crt-store traces acme log-profile http-hardening'.split(' '),
 ]);
 /** The position of the address among the words of a statement. */
 const ADDRESS_AT: ReadonlyMap<string, number> = new Map([
@@ -65,6 +67,7 @@ interface Block {
 class Parser implements Parsed {
   readonly sections: Section[] = [];
   readonly damaged = new Map<Statement, string>();
+  readonly strays: Statement[] = [];
   readonly #context: ImportContext;
   readonly #environment: Map<string, string | undefined>;
   readonly #defaults: Section[] = [];
@@ -102,7 +105,7 @@ class Parser implements Parsed {
   }
 
   #branch(statement: Statement, unset: readonly string[]): void {
-    const { report } = this.#context;
+    const { report, haproxyVersion: version = ASSUMED_VERSION } = this.#context;
     const [keyword, ...rest] = statement.words;
     if (keyword === '.if') {
       const { active = true, undecided = false } = this.#blocks.at(-1) ?? {};
@@ -115,14 +118,14 @@ class Parser implements Parsed {
     }
     report.translated(statement);
     const evaluated = !block.done && (keyword === '.if' || keyword === '.elif');
-    const value = evaluated ? evaluate(rest.join(' '), this.#variable) : !block.done;
+    const value = evaluated ? evaluate(rest.join(' '), this.#variable, version) : !block.done;
     block.active = value !== false;
     block.done ||= value === true;
     block.undecided ||= value === null;
     if (value === null) {
       report.unsupported(statement, UNDECIDED);
     } else if (evaluated && (unset.length > 0 || /defined|version_/.test(statement.text))) {
-      report.different(statement, `It is ${value} in the environment of this command, for HAProxy ${ASSUMED_VERSION}.`);
+      report.different(statement, `It is ${value} in the environment of this command, for HAProxy ${version}.`);
     }
   }
 
@@ -132,8 +135,10 @@ class Parser implements Parsed {
     const section = this.sections.at(-1);
     if (SECTION_KINDS.has(keyword)) this.#open(statement);
     else if (/^\.(diag|notice|warning|alert)$/.test(keyword)) report.notNeeded(statement, 'It only prints a message.');
-    else if (section === undefined) report.unsupported(statement, 'It is outside any section. Correct the file.');
-    else if (section.kind === 'global' && /^(set|preset|unset|reset)env$/.test(keyword)) {
+    else if (section === undefined) {
+      report.unsupported(statement, 'It is outside any section. Correct the file.');
+      this.strays.push(statement);
+    } else if (section.kind === 'global' && /^(set|preset|unset|reset)env$/.test(keyword)) {
       const listed = statement.words.slice(1);
       if (keyword === 'setenv' || keyword === 'presetenv') {
         const known = this.damaged.has(statement) ? undefined : value;
@@ -152,7 +157,7 @@ class Parser implements Parsed {
     const fromAt = rest.indexOf('from', kind === 'defaults' && rest.length === 2 ? 0 : 1);
     const name = fromAt === 0 ? '' : (rest[0] ?? '');
     let parent = PROXY_KINDS.has(kind) ? this.#defaults.at(-1) : undefined;
-    if (fromAt >= 0) {
+    if (fromAt >= 0 && kind !== 'http-hardening') {
       parent = this.#defaults.findLast((defaults) => defaults.name === rest[fromAt + 1]);
       if (parent === undefined) this.damaged.set(header, 'Its `defaults` section is missing. Import that file first.');
     }

@@ -62,6 +62,12 @@ function discoveryOf(scope: Scope, servers: readonly Server[]): Partial<Pool> {
     servers: nameServers.slice(0, NAME_SERVERS_MAX_COUNT),
     maxBackends: clamp(count ?? 1, 1, DISCOVERED_MAX_COUNT),
   };
+  // Without this setting, HAProxy stops using an address as soon as the name no longer returns it.
+  const hold = resolvers === undefined ? null : lastOf(resolvers, 'hold', 'obsolete');
+  if (hold !== null) {
+    scope.report.translated(hold);
+    discover.removeAfterMs = scope.duration(hold, hold.words[2], 0) ?? 0;
+  }
   if (options.value('resolve-prefer') === 'ipv6') scope.report.different(statement, 'IPv4 is preferred. See `family`.');
   if (options.has('weight')) scope.report.different(statement, 'Discovered backends do not get this `weight`.');
   if (options.has('backup') || options.has('disabled')) {

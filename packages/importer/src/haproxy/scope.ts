@@ -1,6 +1,7 @@
 /** The state of the translation of one proxy as a frontend or as a backend, including whether it must be closed. */
 import type { ImportContext } from '../translation/context.ts';
 import type { Report } from '../translation/report.ts';
+import type { Hardening } from './hardening.ts';
 import type { Proxy } from './model.ts';
 import { allOf, lastOf, type Section, type Statement } from './parse.ts';
 import { clamp, DAY_MS, durationMs } from './values.ts';
@@ -24,6 +25,9 @@ export interface Shared {
   readonly isTransparent: boolean;
   /** The statements with syntax errors or unset variables, and the advice for each. */
   readonly damaged: ReadonlyMap<Statement, string>;
+  /** The unknown statements in `global` and outside any section. Each could apply to every frontend. */
+  readonly unknown: readonly Statement[];
+  readonly hardening: Hardening;
 }
 
 export class Scope {

@@ -50,7 +50,8 @@ const GLOBAL: readonly (readonly [RegExp, ExplainedOutcome])[] = [
     starting(
       'daemon|master-worker|chroot|user|group|uid|gid|pidfile|ulimit-n|setcap|set-dumpable|unix-bind|node|description',
       'hard-stop-after|grace|close-spread-time|mworker-max-reloads|strict-limits|fd-hard-limit|zero-warning',
-      'insecure-[a-z-]+|external-check|expose-[a-z]+-directives|cluster-secret|limited-quic|harden\\.\\S+|no .*',
+      'insecure-[a-z-]+|external-check|expose-[a-z]+-directives|cluster-secret|limited-quic|harden\\.reject-privileged-ports\\.\\S+',
+      'default-path current|worker-id|force-cfg-parser-pause|debug\\.counters|no-quic',
     ),
     ['notNeeded', 'It concerns the HAProxy process. See docs/production.md for running a node as a service.'],
   ],
@@ -59,6 +60,7 @@ const GLOBAL: readonly (readonly [RegExp, ExplainedOutcome])[] = [
       'tune\\.\\S+|nbproc|nbthread|cpu-[a-z]+|thread-groups?|numa-cpu-mapping|no(?:e?poll|kqueue|splice|reuseport)',
       'maxpipes|maxzlibmem|maxcomp[a-z]+|(?:max-)?spread-checks|busy-polling|ssl-(?:engine|mode-async|dh-param-file)',
       'ssl-load-extra-[a-z-]+|ssl-skip-self-issued-ca|h1-case-adjust(?:-file)?|h2-workaround-\\S+|profiling\\.\\S+',
+      'max-threads-per-group|thread-hard-limit|no-memory-trimming|noktls|dns-accept-family',
       'httpclient\\.\\S+|noevports|nogetaddrinfo|prealloc-fd|warn-blocked-traffic-after|ssl-pro(?:vider\\S*|pquery)',
     ),
     ['notNeeded', TUNING],
@@ -67,6 +69,17 @@ const GLOBAL: readonly (readonly [RegExp, ExplainedOutcome])[] = [
   [starting('(?:ca|crt|key)-base|ssl-server-verify|ssl-default-(?:bind|server)-options|maxconn'), UNUSED],
   [starting('ssl-default-\\S+|ssl-security-level'), ['different', CIPHERS]],
   [starting('max(?:conn|sess|ssl)rate|maxsslconn'), ['unsupported', 'Use `maxConnections` or a `rate-limit` filter.']],
+  [
+    starting('(?:51degrees|deviceatlas|wurfl)-\\S+|jwt\\.\\S+'),
+    ['notNeeded', 'It only configures a feature that is reported where it is used.'],
+  ],
+  [
+    starting(
+      'default-path|set-var(?:-fmt)?|pp2-never-send-local|unresolvable-server-fqdn',
+      'h1-accept-payload-with-any-method|h1-do-not-close-on-insecure-transfer-encoding',
+    ),
+    ['unsupported', 'Flotilla has no equivalent, so it is ignored. Check whether you need it.'],
+  ],
   [starting('lua-\\S+'), ['unsupported', 'Flotilla has no Lua. Rewrite the script as a plug-in.']],
 ];
 
@@ -76,7 +89,7 @@ const SECTIONS: Readonly<Record<string, ExplainedOutcome>> = {
   traces: ['notNeeded', LOGS],
   'log-profile': ['notNeeded', LOGS],
   resolvers: ['notNeeded', 'Nodes use the resolver of their system, or `discover` with its own timers.'],
-  mailers: ['unsupported', ALERTS],
+  mailers: ['different', ALERTS],
   cache: ['notNeeded', 'No translated rule uses this cache.'],
   program: ['unsupported', 'Run the program as a service of its own, if you still need it.'],
   'log-forward': ['unsupported', 'Forward syslog with a `tcp` or `udp` listener.'],
@@ -84,13 +97,18 @@ const SECTIONS: Readonly<Record<string, ExplainedOutcome>> = {
   acme: ['unsupported', 'Set `acme` on the certificate; see docs/tls.md.'],
 };
 
+function globalVerdict({ words }: Statement): ExplainedOutcome | undefined {
+  const isNegated = words[0] === 'no';
+  const line = words.slice(isNegated ? 1 : 0).join(' ');
+  const verdict = GLOBAL.find(([pattern]) => pattern.test(line))?.[1];
+  return verdict !== undefined && isNegated ? ['notNeeded', 'It turns a setting off.'] : verdict;
+}
+
+export const isKnownGlobal = (statement: Statement): boolean => globalVerdict(statement) !== undefined;
+
 function verdictOf(section: Section, statement: Statement, used: boolean): ExplainedOutcome | undefined {
-  if (section.kind === 'global') {
-    const line = statement.words.join(' ');
-    return statement === section.header
-      ? ['notNeeded', 'Flotilla has no such section.']
-      : GLOBAL.find(([pattern]) => pattern.test(line))?.[1];
-  }
+  if (section.kind === 'global')
+    return statement === section.header ? ['notNeeded', 'Flotilla has no such section.'] : globalVerdict(statement);
   if (!used) return SECTIONS[section.kind] ?? UNUSED;
   if (statement === section.header) return ['notNeeded', 'Its settings are copied to each listener and pool.'];
   return isTranslatable(statement) ? ['notNeeded', 'It is overridden, or has no effect here.'] : undefined;

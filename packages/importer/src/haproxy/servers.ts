@@ -1,6 +1,7 @@
 /** Reads the `server` lines of a backend, together with its `default-server` lines. */
 import { posix } from 'node:path';
 import { PORT_MAX } from '@flotilla/shared';
+import { hasKnownValue } from './forms.ts';
 import { lastOf, type Statement } from './parse.ts';
 import type { Scope } from './scope.ts';
 import { CIPHERS } from './sections.ts';
@@ -64,9 +65,12 @@ const REMARKS: readonly (readonly [RegExp, 'different' | 'unsupported' | 'close'
   [/^(socks4|namespace)$/, 'close', 'Flotilla connects to backends directly.'],
 ];
 
-function audit(scope: Scope, { keyword, statement }: Option): void {
+function audit(scope: Scope, option: Option): void {
+  const { keyword, statement } = option;
   const [, outcome, message = ''] = REMARKS.find(([pattern]) => pattern.test(keyword)) ?? [];
-  if (outcome === 'close') scope.close(statement, message);
+  if (!hasKnownValue(option))
+    scope.close(statement, `This value of "${keyword}" is not known, and may be a restriction.`);
+  else if (outcome === 'close') scope.close(statement, message);
   else if (outcome !== undefined) scope.report[outcome](statement, message);
   else if (!WITH_VALUE.has(keyword) && !FLAG.test(keyword)) {
     scope.close(statement, `The option "${keyword}" is not known, and may be a restriction.`);

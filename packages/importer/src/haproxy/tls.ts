@@ -15,6 +15,9 @@ const SYSTEM_CA = '@system-ca';
 const NO_CRL = 'Flotilla does not check revocation lists. Use a new CA that has no revoked certificates.';
 const NO_STRICT_SNI =
   'Flotilla serves unknown server names with the first certificate. Replace `strict-sni` by a rule for `ssl_fc_sni`.';
+/** The options in the brackets of a `crt-list` that let every client connect. */
+const HARMLESS_LIST_OPTIONS =
+  /^(?: (?:(?:alpn|npn|ciphers|ciphersuites|curves|ecdhe|sigalgs|ssl-m(?:in|ax)-ver|ocsp-update) \S+|verify none|allow-0rtt|no-alpn|no-ca-names))*$/;
 const LOAD_OPTIONS = wordSet('crt key alias ocsp issuer sctl ocsp-update acme domains');
 
 function below(base: string | undefined, path: string): string {
@@ -53,8 +56,11 @@ function certificatesOfList(scope: Scope, { statement, value }: Option): string[
   }
   return file.text.split('\n').flatMap((line) => {
     const [path, ...rest] = splitLine(line, () => undefined).words;
+    const options = /\[ ?(.*?) ?(?:\]|$)/.exec(rest.join(' '))?.[1];
     if (/(?:^|[ [])(?:verify (?!none)|crl-file|ca-file|ca-verify-file)/.test(rest.join(' '))) {
       scope.close(statement, `${value} verifies clients for ${path}, but \`clientCa\` applies to a whole listener.`);
+    } else if (options && !HARMLESS_LIST_OPTIONS.test(` ${options}`)) {
+      scope.close(statement, `${value} has an option for ${path} that is not known, and may restrict access.`);
     } else if (rest.length > 0) {
       scope.report.different(statement, 'Certificates are selected by their own names, and share all TLS settings.');
     }

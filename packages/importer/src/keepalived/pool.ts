@@ -61,11 +61,12 @@ export function translatePool(service: Service, context: ImportContext): Transla
     for (const { statement: fallback } of sorry)
       report.different(fallback.directive, "The sorry server must pass the pool's health check too.");
   const scheduler = schedulerOf(statement, report);
+  const maxConnections = connectionLimit(servers, report);
   const pool = {
     algorithm: ALGORITHMS.get(scheduler) ?? 'least-connections',
     affinity: affinityOf(statement, report),
     health,
-    upstream: { maxConnections: connectionLimit(servers, report) },
+    upstream: { maxConnections, ...(maxConnections > 0 && { maxConnectionsScope: 'node' as const }) },
     backends: backendsOf(servers, sorry, scheduler, report),
   };
   return { pool, servers: [...servers, ...sorry], isDatabase, isClosed };

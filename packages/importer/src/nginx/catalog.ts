@@ -1,37 +1,43 @@
 /** Classifies the directives that no part of the translator has used. */
 import type { Report } from '../translation/report.ts';
 import { reportValue } from './differences.ts';
+import { hasKnownForm, names } from './forms.ts';
 import type { Statement } from './parse.ts';
 
 type Entry = readonly [names: RegExp, outcome: 'notNeeded' | 'different' | 'unsupported', message: string];
 
-const names = (list: string): RegExp =>
-  new RegExp(`^(?:${list.trim().split(/\s+/).join('|').replaceAll('*', '\\w*')})$`);
-
-/** The directives that are translated if a route uses them. */
+/**
+ * The directives that are translated if a route uses them. In all lists of this file, a wildcard may cover only a family
+ * whose future members cannot restrict access either.
+ */
 const TRANSLATABLE = names(`
   allow deny satisfy limit_except auth_basic auth_basic_user_file auth_request auth_request_set limit_req limit_req_zone
   limit_req_dry_run limit_req_status location server server_name listen upstream map geo set if return rewrite break root alias
   try_files internal error_page proxy_intercept_errors default_type add_header expires client_max_body_size proxy_pass
-  grpc_pass *_set_header proxy_hide_header grpc_hide_header proxy_redirect proxy_cookie_* proxy_ssl* grpc_ssl_* gzip
+  grpc_pass (?:proxy|grpc)_(?:set|hide)_header proxy_redirect proxy_cookie_(?:domain|path|flags) proxy_ssl gzip
+  (?:proxy|grpc)_ssl_(?:alpn|certificate(?:_cache|_key)?|ciphers|conf_command|crl|key_log|name|password_file|protocols)
+  (?:proxy|grpc)_ssl_(?:server_name|session_reuse|trusted_certificate|verify|verify_depth)
   gzip_types gzip_min_length gzip_comp_level *_connect_timeout *_read_timeout *_next_upstream *_next_upstream_tries
-  keepalive_timeout client_header_timeout set_real_ip_from real_ip_* ssl ssl_certificate ssl_certificate_key
-  ssl_protocols ssl_verify_client ssl_client_certificate ssl_verify_depth ssl_crl ssl_ocsp* ssl_reject_handshake ssl_preread
+  keepalive_timeout client_header_timeout set_real_ip_from real_ip_header real_ip_recursive ssl ssl_certificate ssl_certificate_key
+  ssl_protocols ssl_verify_client ssl_client_certificate ssl_verify_depth ssl_crl ssl_ocsp(?:_cache|_responder)? ssl_reject_handshake ssl_preread
   proxy_timeout proxy_protocol proxy_pass_request_body proxy_method proxy_responses client_body_timeout
   access_log types index gzip_static brotli_static autoindex* etag if_modified_since disable_symlinks max_ranges proxy_cache`);
 
 const CATALOG: readonly Entry[] = [
   [
     names(`user worker_* pid daemon master_process events load_module env pcre_jit thread_pool timer_resolution
-      lock_file working_directory`),
+      lock_file working_directory debug_points ssl_engine ssl_object_cache_inheritable google_perftools_profiles mgmt`),
     'notNeeded',
     'Flotilla manages its own process and threads.',
   ],
   [
     names(`sendfile* tcp_no* aio* directio* *_hash_*_size *_buffer_size *_buffers *_buffers_size *_temp_path zone
       *_temp_file_* *_buffering open_file_cache* reset_timedout_connection lingering_* keepalive keepalive_requests
-      keepalive_time keepalive_disable *_socket_keepalive http2_* http3_* quic_* *_pool_size postpone_output
-      client_body_in_* resolver resolver_timeout ssl_session_* ssl_dhparam preread_timeout proxy_protocol_timeout
+      keepalive_time keepalive_disable *_socket_(?:keepalive|rcvbuf|sndbuf) *_pool_size postpone_output
+      http2_(?:*_size|*_timeout|max_concurrent_*|max_requests|push|push_preload) http3_(?:hq|max_concurrent_streams)
+      quic_(?:active_connection_id_limit|bpf|gso|host_key|retry) ssl_certificate_compression
+      client_body_in_* resolver resolver_timeout ssl_session_(?:cache|ticket_key|tickets|timeout) ssl_dhparam
+      preread_timeout proxy_protocol_timeout
       *send_lowat read_ahead keepalive_min_timeout ssl_certificate_cache gzip_window gzip_hash`),
     'notNeeded',
     'Flotilla manages buffers, connections and name lookups itself.',
@@ -45,13 +51,23 @@ const CATALOG: readonly Entry[] = [
     'Flotilla has no such setting. See "Differences" in docs/migrate/nginx.md.',
   ],
   [
-    names('error_log log_* *_log_level rewrite_log open_log_file_cache uninitialized_variable_warn status_zone'),
+    names(`error_log log_* *_log_level rewrite_log open_log_file_cache uninitialized_variable_warn status_zone
+      session_log* ssl_key_log otel_* opentelemetry* opentracing* vhost_traffic_status
+      vhost_traffic_status_(?:zone|filter*|dump|histogram_buckets|bypass_*)`),
     'notNeeded',
-    'Nodes have their own logs and metrics.',
+    'Nodes have their own logs, traces and metrics.',
   ],
   [
-    names(`fastcgi_* uwsgi_* scgi_* proxy_cache_* proxy_no_cache proxy_ignore_headers limit_conn_* sub_filter_* lua_*
-      ssl_trusted_certificate ssl_stapling_* charset_* brotli_* js_import js_path auth_delay ssi_* zstd_*`),
+    names('geoip_(?:city|country|org|proxy|proxy_recursive) geoip2 geoip2_proxy(?:_recursive)? valid_referers'),
+    'notNeeded',
+    'It only defines variables, which are reported where they are used.',
+  ],
+  [
+    names(`fastcgi_* uwsgi_* scgi_* proxy_no_cache proxy_ignore_headers sub_filter_* lua_*
+      proxy_cache_(?:background_update|bypass|convert_head|key|lock|lock_age|lock_timeout|max_range_offset|methods)
+      proxy_cache_(?:min_uses|path|purge|revalidate|use_stale|valid) limit_conn_(?:dry_run|status|zone)
+      ssl_trusted_certificate ssl_stapling_(?:file|responder|verify) charset_*
+      brotli_* js_import js_path auth_delay ssi_* zstd_*`),
     'notNeeded',
     'It only configures a feature that is reported where it is switched on.',
   ],
@@ -89,38 +105,52 @@ const CATALOG: readonly Entry[] = [
   [names('state'), 'unsupported', 'List the backends in the pool. They can be changed through the API.'],
   [names('sticky'), 'unsupported', "Set the pool's affinity."],
   [names('mail'), 'unsupported', 'Flotilla has no mail proxy. Forward these ports with tcp listeners.'],
+  [names('rtmp'), 'unsupported', 'Flotilla has no RTMP server. Keep nginx for it, behind a tcp listener.'],
   [names('include'), 'unsupported', 'The file cannot be read. Copy it, use --root, or import the output of nginx -T.'],
   [names('merge_slashes'), 'different', 'Routes always treat repeated slashes as one.'],
 ];
 
 /** The other directives of nginx and of well-known modules that never keep a request from its backend. */
 const HARMLESS = names(`
-  least_conn least_time random ip_hash hash queue ntlm fair check check_http_* check_status keyval* geoip* userid*
+  least_conn least_time random ip_hash hash queue ntlm fair check check_http_* check_status keyval* userid*
   ssi* addition_types add_before_body add_after_body add_trailer add_*_inherit gunzip source_charset override_charset
   slice mp4* flv hls* f4f xslt_* xml_entities image_filter* random_index ancient_browser* modern_browser* read_ahead
-  valid_referers stub_status status status_format api empty_gif dav_* create_full_put_path min_delete_depth memcached_*
-  grpc_* proxy_bind* proxy_force_ranges proxy_ignore_client_abort proxy_store_access proxy_pass_trailers *_send_lowat
+  stub_status status status_format api empty_gif dav_access dav_methods dav_ext_* create_full_put_path min_delete_depth memcached_*
+  grpc_(?:bind|ignore_headers|intercept_errors|pass_header)
+  proxy_bind* proxy_force_ranges proxy_ignore_client_abort proxy_store_access proxy_pass_trailers *_send_lowat
   send_lowat proxy_set_body proxy_pass_request_headers keepalive_min_timeout ssl_password_file ssl_certificate_cache
-  ssl_key_log ssl_handshake_timeout ssl_alpn session_log* otel_* opentelemetry* opentracing* acme_* echo echo_*
-  vhost_traffic_status vhost_traffic_status_zone vhost_traffic_status_display* vhost_traffic_status_filter*
-  vhost_traffic_status_dump vhost_traffic_status_histogram_buckets vhost_traffic_status_bypass_* zstd_* fancyindex*
+  ssl_handshake_timeout ssl_alpn acme_* echo echo_* vhost_traffic_status_display* zstd_* fancyindex*
   subs_filter* pagespeed set_escape_uri set_unescape_uri js_set js_content js_var init_by_lua* init_worker_by_lua*
-  log_by_lua* set_by_lua* content_by_lua*`);
+  set_by_lua* content_by_lua*`);
 /** For other directives, `off` may be the stricter value. */
 const SWITCHES = names('modsecurity auth_jwt auth_ldap auth_gss auth_digest auth_oidc app_protect_enable testcookie');
+const HARMLESS_SSL_COMMAND =
+  /^(?:Options|Cipher(?:String|suites)|Curves|Groups|SignatureAlgorithms|M(?:in|ax)Protocol|RecordPadding|NumTickets)$/i;
 
-/** Whether a directive may keep requests from a backend. That is assumed of a missing include and of unknown modules. */
-export function mayRestrict({ name, args }: Statement): boolean {
+const isListed = (name: string): boolean =>
+  TRANSLATABLE.test(name) || HARMLESS.test(name) || CATALOG.some(([pattern]) => pattern.test(name));
+
+const hasUnknownForm = (statement: Statement): boolean =>
+  isListed(statement.name) && !hasKnownForm(statement, TRANSLATABLE.test(statement.name));
+
+/** Whether a directive may keep requests from a backend. That is assumed of a missing include and of all that is unknown. */
+export function mayRestrict(statement: Statement): boolean {
+  const { name, args } = statement;
   if (name === 'include' || name.endsWith('_input_headers') || name.endsWith('_allow_upstream')) return true;
-  if (name === 'ssl_conf_command') return /verify|clientca|requestca/i.test(args[0] ?? '');
-  if (SWITCHES.test(name)) return args[0] !== 'off';
-  return !TRANSLATABLE.test(name) && !HARMLESS.test(name) && !CATALOG.some(([pattern]) => pattern.test(name));
+  if (name === 'ssl_conf_command') return !HARMLESS_SSL_COMMAND.test(args[0] ?? '');
+  if (SWITCHES.test(name)) return args.join() !== 'off';
+  return !isListed(name) || hasUnknownForm(statement);
 }
 
-export const restrictionAdvice = ({ name }: Statement): string =>
-  name === 'include'
-    ? 'The file cannot be read, and may restrict access. Copy it, use --root, or import the output of nginx -T.'
-    : 'This directive may restrict access, and has no equivalent. Replace it by a filter or a plug-in.';
+export const UNKNOWN_FORM =
+  'This form of the directive is not known, and may restrict access. Rewrite it, and import again.';
+
+export function restrictionAdvice(statement: Statement): string {
+  if (statement.name === 'include')
+    return 'The file cannot be read, and may restrict access. Copy it, use --root, or import the output of nginx -T.';
+  if (hasUnknownForm(statement)) return UNKNOWN_FORM;
+  return 'This directive may restrict access, and has no equivalent. Replace it by a filter or a plug-in.';
+}
 
 const LINE_OF_TABLE: Entry = [TRANSLATABLE, 'notNeeded', 'See the outcome of its block.'];
 

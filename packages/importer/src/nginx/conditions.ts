@@ -90,8 +90,9 @@ export function mapCases(map: Statement, branch: Branch, site: Site): Case[] | n
   const networkOf = ({ name }: Statement): string => name.replace(name.includes(':') ? /\/128$/ : /\/32$/, '');
   const unique =
     map.name === 'geo' ? [...new Map(entries.map((entry) => [networkOf(entry), entry])).values()] : entries;
-  for (const { name, args } of unique.toSorted((a, b) => rank(a.name, map) - rank(b.name, map))) {
-    const [value] = args;
+  for (const { name, args, children } of unique.toSorted((a, b) => rank(a.name, map) - rank(b.name, map))) {
+    const [value, ...others] = args;
+    if (others.length > 0 || children !== null) return null;
     if (name === 'default' || name === 'hostnames' || name === 'volatile') continue;
     if (name === 'include' || value === undefined) return null;
     const result = map.name === 'geo' ? networkCondition(name) : keyCondition(subject, name, hasHostNames);

@@ -64,7 +64,7 @@ export function translateHttp(section: Section): void {
     );
     limitConnections(listener, socket, section);
     limitHeaders(listener, socket, section);
-    if (dropsUnderscores(socket, section)) listener.dropUnderscoreHeaders = true;
+    if (!dropsUnderscores(socket, section)) listener.dropUnderscoreHeaders = false;
     hoist(listener);
     const trace: Filter = { type: 'deny', status: 405, when: { methods: ['TRACE'] } };
     listener.filters = [section.draft.comment(trace, 'nginx refuses TRACE.'), ...(listener.filters ?? [])];
@@ -117,7 +117,7 @@ function dropsUnderscores({ servers }: Socket, { report }: Section): boolean {
   for (const exception of exceptions)
     report.unsupported(
       exception,
-      "Another server on this port drops headers with underscores, so all do. To forward them to all, remove the listener's dropUnderscoreHeaders.",
+      "Another server on this port drops headers with underscores, so all do. To forward them to all, set the listener's dropUnderscoreHeaders to false.",
     );
   return true;
 }

@@ -1,7 +1,7 @@
 /** Translates nginx configurations: main files, files with only `server` blocks, and the output of `nginx -T`. */
 import type { Translator } from '../translation/context.ts';
 import type { Report } from '../translation/report.ts';
-import { classifyRest } from './catalog.ts';
+import { classifyRest, mayRestrict } from './catalog.ts';
 import { reportDefaults } from './differences.ts';
 import { translateHttp } from './http.ts';
 import { load } from './load.ts';
@@ -41,10 +41,14 @@ export const translateNginx: Translator = (sources, context) => {
     const sections = statements.filter(isSection);
     // A file without sections is part of one, like the files that a main file includes.
     if (sections.length === 0) contents[statements.some(isStreamServer) ? 'stream' : 'http'].push(statements);
+    // The main context is not translated, but an unknown directive there could apply to every server.
+    const unknown = statements
+      .filter((statement) => !isSection(statement) && statement.name !== 'include')
+      .filter(mayRestrict);
     for (const section of sections) {
       if (section.name !== 'http' && section.name !== 'stream') continue;
       report.translated(section);
-      contents[section.name].push(section.children ?? []);
+      contents[section.name].push(section.children ?? [], unknown);
     }
     for (const stray of statements.filter(
       ({ name }) => name === 'location' || (name === 'server' && sections.length > 0),

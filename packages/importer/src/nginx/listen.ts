@@ -2,9 +2,11 @@
 import { canonicalIp, PORT_MAX } from '@flotilla/shared';
 import { addAuthority, addCertificate } from '../translation/certificates.ts';
 import type { Listener } from '../translation/draft.ts';
+import { UNKNOWN_FORM } from './catalog.ts';
 import { ALL_NETWORKS } from './client-ip.ts';
+import { isKnownListenOption } from './forms.ts';
 import type { Statement } from './parse.ts';
-import { pathIn, present, type Scope } from './scope.ts';
+import { pathIn, placeOf, present, type Scope } from './scope.ts';
 import { type Section, Untranslatable } from './site.ts';
 
 export interface Socket {
@@ -202,5 +204,10 @@ export function addListener(socket: Socket, protocol: Listener['protocol'], sect
   };
   const { file, line } = defaultServer.statement;
   draft.listeners.push(draft.comment(listener, `${file}:${line}: server`));
+  for (const { statement } of socket.binds.filter((bind) => !bind.options.every(isKnownListenOption))) {
+    report.unsafe(statement, `${UNKNOWN_FORM} Listener ${name} denies all clients.`);
+    listener.deny = ALL_NETWORKS;
+    draft.comment(listener, `CLOSED: ${placeOf(statement)}`);
+  }
   return listener;
 }

@@ -31,6 +31,7 @@ interface Order {
 }
 
 const TOO_COMPLEX = 'A route cannot combine the conditions of these nested locations. Move this one to the server.';
+const PREDICATE = 'A location that tests a variable cannot be translated. Use an if in the other locations instead.';
 const cache = new WeakMap<Scope, readonly Location[]>();
 
 export function locationsOf(server: Scope): readonly Location[] {
@@ -61,7 +62,7 @@ export function locationFor(server: Scope, template: string): Location | null {
 function declare(statement: Statement, parent: Scope): Declared {
   const [first = '', second] = statement.args;
   const [, modifier = '', text = ''] =
-    second === undefined ? (/^(=|\^~|~\*?|)(.*)/s.exec(first) ?? []) : ['', first, second];
+    second === undefined ? (/^(=|\^~|~\*?|\$|)(.*)/s.exec(first) ?? []) : ['', first, second];
   return { scope: parent.enter(statement), modifier, text };
 }
 
@@ -70,9 +71,12 @@ function orderOf(parent: Scope, isServer: boolean): Order {
     .own('location')
     .filter(({ args }) => !args[0]?.startsWith('@'))
     .map((statement) => declare(statement, parent));
-  const literals = declared.filter(({ modifier }) => !modifier.startsWith('~'));
+  const literals = declared.filter(({ modifier }) => !modifier.startsWith('~') && modifier !== '$');
   const prefixes = literals.filter(({ modifier }) => modifier !== '=').sort((a, b) => b.text.length - a.text.length);
   const expressions = declared.filter(({ modifier }) => modifier.startsWith('~')).flatMap(regexLocations);
+  // nginx tries `location $variable` after the expressions, and before it settles for a prefix.
+  for (const { scope } of declared.filter(({ modifier }) => modifier === '$'))
+    expressions.push({ scope, match: {}, prefix: null, problem: PREDICATE });
   const order: Order = { final: exactLocations(literals), fallback: [] };
   const longerThan = ({ text }: Declared): Declared[] =>
     prefixes.filter((other) => other.text !== text && other.text.startsWith(text));

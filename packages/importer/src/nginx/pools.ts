@@ -141,7 +141,10 @@ function fromUpstream(scope: Scope, report: Report): Omit<Pool, 'name'> {
     });
   }
   const keepAliveMs = scope.own('keepalive_timeout').length > 0 ? scope.timeoutMs('keepalive_timeout') : undefined;
-  const upstream = present({ maxConnections: commonNumber(servers, 'max_conns', report), keepAliveMs });
+  const maxConnections = commonNumber(servers, 'max_conns', report);
+  const upstream: Upstream = present({ maxConnections, keepAliveMs });
+  // Each nginx counted its own connections.
+  if (maxConnections) upstream.maxConnectionsScope = 'node';
   const extras = present({
     slowStartMs: commonNumber(servers, 'slow_start', report),
     affinity: affinityOf(scope, report),

@@ -162,7 +162,7 @@ describe('nginx settings', () => {
   });
 
   it.each([
-    ['vhost_traffic_status_zone', site('', '', 'vhost_traffic_status_zone;'), 'unsupported'],
+    ['vhost_traffic_status_zone', site('', '', 'vhost_traffic_status_zone;'), 'not-needed'],
     ['more_set_headers', site('more_set_headers "A: 1";'), 'unsupported'],
     ['modsecurity', site('modsecurity off;'), 'not-needed'],
     ['proxy_pass', 'server { location /api { proxy_pass http://a/; } }', 'different'],

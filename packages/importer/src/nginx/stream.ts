@@ -3,7 +3,7 @@ import { isHostName } from '@flotilla/shared';
 import type { Listener, Route } from '../translation/draft.ts';
 import { addressRules } from './access.ts';
 import { accessLogOf } from './access-log.ts';
-import { restrictionAdvice } from './catalog.ts';
+import { restrictionAdvice, UNKNOWN_FORM } from './catalog.ts';
 import { ALL_NETWORKS, proxySettings } from './client-ip.ts';
 import { addListener, checkVerification, type Socket, socketsOf } from './listen.ts';
 import type { Statement } from './parse.ts';
@@ -83,6 +83,8 @@ function nameRoutes(map: Statement, { report }: Section): [string | null, string
   for (const entry of entries) {
     const [key, target] = [entry.name.toLowerCase(), entry.args[0]];
     report.translated(entry);
+    if (entry.children !== null || entry.args.length !== (key === 'hostnames' || key === 'volatile' ? 0 : 1))
+      throw new Untranslatable(entry, 'unsafe', UNKNOWN_FORM);
     if (target === undefined || (key === 'default' && target === '')) continue;
     if (key === 'include' || !isHostName(hasWildcards ? key.replace(/^\*?\./, '') : key))
       throw new Untranslatable(entry, 'unsafe', 'Only names and leading wildcards can be matched. List the names.');

@@ -13,7 +13,8 @@ export interface Directive extends Location {
 
 /**
  * In ascending order of severity. `different` is translated with a difference. `unsafe` is an unsupported restriction:
- * the translator must also close the affected routes, and the command fails.
+ * the translator must also close the affected routes. The command fails for both, so `unsupported` is wrong for a
+ * directive that cannot change what clients get.
  */
 export const OUTCOMES = ['not-needed', 'translated', 'different', 'unsupported', 'unsafe'] as const;
 export type Outcome = (typeof OUTCOMES)[number];
@@ -26,7 +27,7 @@ export interface DirectiveReport {
 
 export class Report {
   readonly #findings = new Map<Directive, { outcome: Outcome | null; messages: Set<string> }>();
-  /** The servers, addresses and index files that the result lacks. They make the command fail. */
+  /** The servers, addresses and index files that the result lacks. */
   readonly omissions = new Set<Directive>();
   /** The messages that were recorded with `general`. */
   readonly generalRemarks = new Set<string>();

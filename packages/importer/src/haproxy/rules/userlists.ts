@@ -9,6 +9,7 @@ import type { Scope } from './scope.ts';
 const BCRYPT_COST = 10;
 const BCRYPT_MAX_BYTES = 72;
 const SUPPORTED_HASH = /^\$(2[aby]|5|6)\$/;
+const USER_OPTIONS = ['password', 'insecure-password', 'groups'];
 
 const secretNames = new WeakMap<Draft, Map<string, string>>();
 /** Hashing is slow, and a user can be in several groups. */
@@ -16,6 +17,13 @@ const hashes = new WeakMap<Statement, string>();
 
 function entryOf(statement: Statement, { context: { report } }: Scope): string[] {
   const [, user = '', ...options] = statement.words;
+  if (options.some((word, at) => at % 2 === 0 && !USER_OPTIONS.includes(word))) {
+    report.unsupported(
+      statement,
+      'This user cannot log in, because an option is not known. Remove it and import again.',
+    );
+    return [];
+  }
   const plain = optionOf(options, 'insecure-password');
   const canHash = plain !== undefined && Buffer.byteLength(plain) < BCRYPT_MAX_BYTES;
   const hash = hashes.get(statement) ?? (canHash ? hashSync(plain, BCRYPT_COST) : optionOf(options, 'password'));
@@ -32,6 +40,8 @@ function entriesOf([list, ...groups]: readonly string[], scope: Scope): string[]
   const { report } = scope.context;
   const section = scope.proxies.sections.find(({ kind, name }) => kind === 'userlist' && name === list);
   if (section === undefined) throw new Untranslatable(`The userlist \`${list}\` is missing.`);
+  const unknown = section.statements.find(({ words }) => words[0] !== 'user' && words[0] !== 'group');
+  if (unknown !== undefined) throw new Untranslatable(`Line ${unknown.line} of the userlist \`${list}\` is not known.`);
   report.translated(section.header);
   const listed = ({ words }: Statement, option: string): string[] => optionOf(words.slice(2), option)?.split(',') ?? [];
   const selected = allOf(section, 'group').filter(({ words: [, name = ''] }) => groups.includes(name));
