@@ -104,7 +104,8 @@ const VARIABLES = [
 /** The authentication server is `AUTH_SERVER`. */
 const authRequest = (settings: string): string =>
   `location / { auth_request /check; ${PASS} } location = /check { internal; ${settings} proxy_pass http://127.0.0.1:8081; }`;
-const AUTH_SERVER = `server { listen 127.0.0.1:8081; if ($http_x_forwarded_host = staff.test) { return 403; }
+const AUTH_SERVER = `server { listen 127.0.0.1:8081; set_real_ip_from 127.0.0.1;
+  if ($http_x_forwarded_host = staff.test) { return 403; }
   if ($http_x_forwarded_method = DELETE) { return 403; } if ($http_x_forwarded_uri ~ ^/b) { return 403; }
   if ($request_method != GET) { return 403; } if ($http_authorization = "") { return 401; } return 204; }`;
 

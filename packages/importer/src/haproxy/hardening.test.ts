@@ -14,15 +14,15 @@ function importSite(before: string, bind: string, haproxyVersion?: string) {
 it.each([
   ['', '', undefined, false, /HAProxy 3.2 is assumed/],
   ['', '', '3.4.2', false, /^translated$/],
-  ['', '', '3.5', undefined, /dropped for all clients/],
-  ['', '', '3.10', undefined, /dropped for all clients/],
+  ['', '', '3.5', true, /dropped for all clients/],
+  ['', '', '3.10', true, /dropped for all clients/],
   ['', 'http-hardening trusted', undefined, false, /^translated$/],
-  ['', 'http-hardening untrusted', undefined, undefined, /malformed messages/],
-  ['http-hardening trusted from untrusted', '', undefined, undefined, /malformed messages/],
+  ['', 'http-hardening untrusted', undefined, true, /malformed messages/],
+  ['http-hardening trusted from untrusted', '', undefined, true, /malformed messages/],
   [`http-hardening untrusted | ${NO_DELETION}`, '', undefined, false, /malformed messages/],
   ['http-hardening own from basic-web | all off', 'http-hardening own', undefined, false, /^translated$/],
-  [`defaults | ${DELETE}`, '', undefined, undefined, /^translated$/],
-  [`.if version_atleast(3.3) | defaults | ${DELETE} | .endif`, '', '3.3', undefined, /^translated$/],
+  [`defaults | ${DELETE}`, '', undefined, true, /^translated$/],
+  [`.if version_atleast(3.3) | defaults | ${DELETE} | .endif`, '', '3.3', true, /^translated$/],
 ])('imports "%s" and "bind %s" of release %s with dropUnderscoreHeaders %s', async (...row) => {
   const [before, bind, version, drops, outcome] = row;
   const { document, closed, outcomeOf } = await importSite(before, bind, version);

@@ -206,7 +206,7 @@ function listenerOf(frontends: Frontends, frontend: Scope, group: BindGroup, por
   if (proxy.mode === 'http') {
     applyBuffers(scope, listener, pools);
     const backends = backendsOf(listener, pools).map((backend) => backend.scope);
-    if (!dropsUnderscores(scope, statements[0], options, backends)) listener.dropUnderscoreHeaders = false;
+    listener.dropUnderscoreHeaders = dropsUnderscores(scope, statements[0], options, backends);
   }
   applyAbort(scope, listener, pools);
   const closing = closingOption(scope);

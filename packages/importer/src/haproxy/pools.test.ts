@@ -224,3 +224,9 @@ it.each(['HEAD /replica', '/master'])("uses GET for `httpchk %s`, to learn a sta
   expect(pool?.health).toMatchObject({ port: 8008 });
   expect(pool?.health).not.toHaveProperty('method');
 });
+
+it('writes a path and a delay that equal the defaults of the schema', async () => {
+  const backend = 'option httpchk GET /ready | server-template s 2 a.test:80 check resolvers r';
+  const { document } = await importHaproxy(`resolvers r | hold obsolete 30s | listen a | bind :81 | ${backend}`);
+  expect(document.pools).toMatchObject([{ health: { path: '/ready' }, discover: { removeAfterMs: 30_000 } }]);
+});

@@ -23,12 +23,12 @@ it.each([
 });
 
 it.each([
-  [`server { ${PASS} }`, undefined, 0],
+  [`server { ${PASS} }`, true, 0],
   [`underscores_in_headers on; server { ${PASS} }`, false, 0],
-  [`underscores_in_headers on; server { underscores_in_headers off; ${PASS} }`, undefined, 0],
+  [`underscores_in_headers on; server { underscores_in_headers off; ${PASS} }`, true, 0],
   [`server { ignore_invalid_headers off; ${PASS} }`, false, 0],
   [`server { return 404; } server { server_name a; underscores_in_headers on; ${PASS} }`, false, 0],
-  [`server { underscores_in_headers on; ${PASS} } server { server_name a; ${PASS} }`, undefined, 1],
+  [`server { underscores_in_headers on; ${PASS} } server { server_name a; ${PASS} }`, true, 1],
 ])('sets dropUnderscoreHeaders for %s to %s', async (text, drops, unsupported) => {
   const { listener, directives } = await importNginx(text);
   expect(listener.dropUnderscoreHeaders).toBe(drops);

@@ -64,7 +64,7 @@ export function translateHttp(section: Section): void {
     );
     limitConnections(listener, socket, section);
     limitHeaders(listener, socket, section);
-    if (!dropsUnderscores(socket, section)) listener.dropUnderscoreHeaders = false;
+    listener.dropUnderscoreHeaders = dropsUnderscores(socket, section);
     hoist(listener);
     const trace: Filter = { type: 'deny', status: 405, when: { methods: ['TRACE'] } };
     listener.filters = [section.draft.comment(trace, 'nginx refuses TRACE.'), ...(listener.filters ?? [])];

@@ -8,6 +8,7 @@ import { assign, Branching, type Next } from './branching.ts';
 import { mayRestrict, restrictionAdvice } from './catalog.ts';
 import { ifCondition } from './conditions.ts';
 import { checkRestrictions, contentRoutes, finishRoute, redirectAction, returnAction } from './content.ts';
+import { HIDDEN_HEADER, testsHiddenHeader } from './forwarding.ts';
 import { internalRoute, reportRefusedPages, withInternalFiles } from './internal-files.ts';
 import { type Location, locationFor, locationsOf, namedLocation } from './locations.ts';
 import { both } from './matches.ts';
@@ -30,6 +31,7 @@ interface Exits {
 /** Other modules have directives such as `set_by_lua` and `js_set`, whose results are unknown. */
 const SCRIPT_DIRECTIVE = /^(?:set(?!_real_ip)\w*|js_set|if|rewrite|return|break)$/;
 const REDIRECTS_MAX_COUNT = 10;
+const UNKNOWN_CONDITION = "This condition cannot be translated. Use a route's match, or a filter with when.";
 
 const stepsOf = (statements: readonly Statement[]): Statement[] =>
   statements.filter(({ name }) => SCRIPT_DIRECTIVE.test(name));
@@ -63,6 +65,10 @@ class Script {
     let branch = start;
     const rest = orClosed(this.#site, start.match, () => {
       for (const [at, step] of steps.entries()) {
+        if (testsHiddenHeader(step, branch, this.#site)) {
+          branch = this.#skip(step, branch, HIDDEN_HEADER);
+          continue;
+        }
         const map = this.#branching.pendingMap([step], branch);
         if (map !== undefined)
           return this.#branching.split(map, branch, (next) => this.#run(steps.slice(at), next, exits));
@@ -79,7 +85,7 @@ class Script {
         if (files !== null) return files;
         const condition = step.name === 'if' ? ifCondition(step, branch, this.#site) : rewriteCondition(step, branch);
         if (condition === null) {
-          branch = this.#skip(step, branch);
+          branch = this.#skip(step, branch, UNKNOWN_CONDITION);
           continue;
         }
         const enter: Next = (next) =>
@@ -117,10 +123,9 @@ class Script {
     return assign(variable, template(text, branch, this.#site), branch);
   }
 
-  /** Continues after an `if` whose condition is unknown, unless it may turn requests away. */
-  #skip(step: Statement, branch: Branch): Branch {
-    const children = step.children ?? [];
-    const advice = "This condition cannot be translated. Use a route's match, or a filter with when.";
+  /** Continues after an `if` or a `set` whose result is unknown, unless it may turn requests away. */
+  #skip(step: Statement, branch: Branch, advice: string): Branch {
+    const children = step.children ?? [step];
     const isHarmless = ({ name }: Statement): boolean => /^(?:set|add_header|expires|access_log)$/.test(name);
     if (!children.every(isHarmless)) throw new Untranslatable(step, 'unsafe', advice);
     this.#site.report.unsupported(step, advice);

@@ -24,7 +24,14 @@ export function documentOf({ listeners, pools, certificates, secrets, addresses,
 
 /** Returns a copy without defaults and undefined fields. Lists keep their items, so paths into it remain valid. */
 export function shortDocument(draft: Draft): ImportedDocument {
-  return omitDefaults(ConfigSchema, JSON.parse(JSON.stringify(documentOf(draft)))) as ImportedDocument;
+  const document = omitDefaults(ConfigSchema, JSON.parse(JSON.stringify(documentOf(draft)))) as ImportedDocument;
+  // A file that omits these fields gets other values than the defaults of the schema.
+  for (const [at, pool] of (document.pools ?? []).entries()) {
+    const { health, discover } = draft.pools[at] ?? {};
+    if (health?.path !== undefined) pool.health = { path: health.path, ...pool.health };
+    if (pool.discover && discover?.removeAfterMs !== undefined) pool.discover.removeAfterMs = discover.removeAfterMs;
+  }
+  return document;
 }
 
 export function renderYaml(draft: Draft, header: readonly string[]): string {

@@ -254,7 +254,7 @@ describe('HAProxy rules', { timeout: 60_000 }, () => {
     'monitor-uri /up',
     'http-response set-header X-A 1',
     'use_backend b if { req.cook(a) 1 }',
-    'acl tls hdr(x-forwarded-proto) https | http-request deny unless tls',
+    'http-request set-header X-Scheme %[hdr(x-forwarded-proto)]',
   ])('reports that %s differs', async (rule) => {
     expect((await importRules(rule)).directives('different').join()).toContain(rule.split(' | ')[0]);
   });

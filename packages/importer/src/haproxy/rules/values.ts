@@ -1,11 +1,12 @@
 /** Tests and converts the values of sample expressions. */
 import { escapeRegex } from '../../regex/pcre.ts';
+import { isHiddenHeader } from '../../translation/forwarding-headers.ts';
 import { clientTest, hostTest, methodTest, nameTest, pathTest, serverNameTest } from './atoms.ts';
 import { choose, type Formula, or, substitute, Untranslatable } from './formula.ts';
 import { cookieTest, headerTest, parameterTest } from './lists.ts';
 import { coversMappedForms, parseNetwork } from './networks.ts';
 import { matches, type Test } from './patterns.ts';
-import { type Case, differs, readEntries, type RequestValue, type Site, type Value } from './scope.ts';
+import { type Case, differs, readEntries, type RequestValue, type Site, unknown, type Value } from './scope.ts';
 
 /** Testing overlapping cases nests the formula once per case. */
 const OVERLAPPING_CASES_MAX_COUNT = 200;
@@ -61,6 +62,8 @@ function testRequest(value: RequestValue, test: Test, site: Site): Formula {
       return clientTest(test, site);
     case 'header':
     case 'line':
+      if (isHiddenHeader(value.name, site.scope.trustedProxies))
+        return unknown(site, `Conditions see a received ${value.name} only if it comes from \`trustedProxies\`.`);
       if (value.subject === 'line' && !/^(found|sub)$/.test(test.method))
         differs(site, `Several lines of ${value.name} are tested as one, joined by commas.`);
       return headerTest(value, test);
