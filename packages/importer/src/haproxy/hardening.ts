@@ -1,5 +1,6 @@
 /** Decides whether HAProxy passed request headers with underscores, from its version and its `http-hardening` profiles. */
 import { ASSUMED_VERSION, isAtLeast } from './conditionals.ts';
+import type { Hardening, Profile } from './model.ts';
 import type { Section, Statement } from './parse.ts';
 import type { Scope } from './scope.ts';
 import { type Options, wordSet } from './values.ts';
@@ -27,20 +28,6 @@ const OWN_RULES = 'Flotilla has its own rules for malformed messages. Only the r
 const FOR_ALL_CLIENTS =
   'Headers with underscores are dropped for all clients, not only for those with public or private addresses. See `dropUnderscoreHeaders`.';
 const ASSUMED_PASSING = `HAProxy ${ASSUMED_VERSION} is assumed, so headers with underscores pass. From ${HARDENING_VERSION} on, it drops them. Name your release with --haproxy-version.`;
-
-interface Profile {
-  /** The controls that are on. */
-  readonly controls: ReadonlySet<string>;
-  readonly statements: readonly Statement[];
-  /** A statement that is not known. */
-  readonly unknown?: Statement | undefined;
-}
-
-export interface Hardening {
-  /** Whether the release is known to have profiles. */
-  readonly applies: boolean;
-  readonly profiles: ReadonlyMap<string, Profile>;
-}
 
 function controlsNamed(keyword: string): string[] {
   const prefix = /^all(?:-(reject|delete))?$/.exec(keyword);

@@ -1,5 +1,5 @@
 /** The proxies of an HAProxy configuration, as the translation of rules sees them. */
-import type { Section } from './parse.ts';
+import type { Section, Statement } from './parse.ts';
 
 /** A `frontend`, `backend` or `listen` section. A `listen` section is the same object as frontend and as backend. */
 export interface Proxy {
@@ -30,4 +30,19 @@ export interface Bind {
   readonly port: number;
   readonly acceptsProxy: boolean;
   readonly acceptsIpv6: boolean;
+}
+
+/** An `http-hardening` section. */
+export interface Profile {
+  /** The controls that are on. */
+  readonly controls: ReadonlySet<string>;
+  readonly statements: readonly Statement[];
+  /** A statement that is not known. */
+  readonly unknown?: Statement | undefined;
+}
+
+export interface Hardening {
+  /** Whether the release is known to have profiles. */
+  readonly applies: boolean;
+  readonly profiles: ReadonlyMap<string, Profile>;
 }

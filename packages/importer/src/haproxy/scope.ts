@@ -1,8 +1,7 @@
 /** The state of the translation of one proxy as a frontend or as a backend, including whether it must be closed. */
 import type { ImportContext } from '../translation/context.ts';
 import type { Report } from '../translation/report.ts';
-import type { Hardening } from './hardening.ts';
-import type { Proxy } from './model.ts';
+import type { Hardening, Proxy } from './model.ts';
 import { allOf, lastOf, type Section, type Statement } from './parse.ts';
 import { clamp, DAY_MS, durationMs } from './values.ts';
 
