@@ -164,7 +164,7 @@ async function editAndRestart(): Promise<void> {
   expect((await get('wiki.test')).text).toBe('second http');
 }
 
-/** Serves an imported configuration, and exits with an error if the import closes a pool. */
+/** Serves an imported configuration, and exits with an error if the import drops a directive or closes a pool. */
 async function importConfiguration(): Promise<void> {
   const [haproxy, keepalived, result] = ['haproxy.cfg', 'lvs', 'imported.yaml'].map((name) => join(directory, name));
   const writeService = (checker: string): void =>
@@ -179,6 +179,9 @@ async function importConfiguration(): Promise<void> {
   await waitFor('the virtual server', async () =>
     (await get('localhost', `http://127.0.0.1:${unused}/page`)).text.startsWith('second'),
   );
+
+  writeFileSync(haproxy!, '  rate-limit sessions 10\n', { flag: 'a' });
+  expect(await cli('import', haproxy!)).toMatchObject({ code: 1, stdout: expect.stringContaining('name: shop') });
 
   writeService('MISC_CHECK { misc_path is_primary }');
   const closed = await cli('import', '--quiet', '--output', 'json', keepalived!);

@@ -9,7 +9,7 @@ export interface ImportContext {
   readonly files: Files;
   readonly environment: Readonly<Record<string, string | undefined>>;
   /** The release of HAProxy that the user has declared, such as `3.2`. */
-  readonly haproxyVersion: string | undefined;
+  readonly haproxyVersion?: string | undefined;
 }
 
 /** Translates all files of one format, in the order of the command line. */
