@@ -160,7 +160,7 @@ export const WRITES: Readonly<Record<string, (world: World) => Write | Promise<W
   }),
   'POST /v1/config/rollback': ({ pick, revisions }) => ({
     path: '/v1/config/rollback',
-    body: { revision: pick(revisions.slice(-4)) },
+    body: { revision: pick(revisions.slice(-4)), exact: true },
     isException: true,
   }),
   'PUT /v1/listeners/{name}'(world) {

@@ -17,6 +17,7 @@ interface Options extends RollbackOptions {
 interface Body {
   readonly revision: number;
   readonly keep?: readonly string[];
+  readonly exact?: boolean;
 }
 
 export function rollbackCommand(): Command {
@@ -94,8 +95,11 @@ async function plan(client: ApiClient, revision: number, options: Options): Prom
   const query = joinQueries({ changeApps: options.changeApps });
   const dryRun = (body: Body) => client.dryRun('POST /v1/config/rollback', { query, body });
   const apps = options.keepApps === true ? ['apps'] : [];
-  const exactBody = { revision, ...(apps.length > 0 && { keep: apps }) };
-  const exact = await dryRun(exactBody);
+  const plainBody = { revision, ...(apps.length > 0 && { keep: apps }) };
+  // Nodes before 0.10.0 reject `exact`, and restore everything that `keep` does not name.
+  const known = await dryRun({ ...plainBody, exact: true }).catch(nullOn('BAD_REQUEST'));
+  const exactBody = known === null ? plainBody : { ...plainBody, exact: true };
+  const exact = known ?? (await dryRun(exactBody));
   if (options.exact === true) return { body: exactBody, preview: exact, left: '' };
   const body = { revision, keep: ['certificates', 'states', ...apps] };
   const preview = await dryRun(body).catch(nullOn('BAD_REQUEST'));

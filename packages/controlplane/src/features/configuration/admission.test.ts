@@ -116,7 +116,7 @@ describe('on a running node', () => {
     });
 
     it.each(STORABLE)('rejects a rollback to $title', async (invalid) => {
-      const body = { revision: revisions[STORABLE.indexOf(invalid)] };
+      const body = { revision: revisions[STORABLE.indexOf(invalid)], exact: true };
       expectRefused(await node.request(`/v1/config/rollback${query}`, { method: 'POST', body }), invalid.error);
     });
   });

@@ -27,7 +27,13 @@ const RollbackBody = closed({
     Type.Array(oneOf(['certificates', 'states', 'apps']), {
       maxItems: 3,
       description:
-        'Current values to keep: `certificates` (including secrets) that exist in both revisions, `states` of backends (drained, in maintenance), and all `apps`. With `states` alone, a rollback that would change the maintenance of an app, or remove the newer login of a team, needs `changeApps`.',
+        'What keeps its current value: all `apps`, and with `exact` also `certificates` (including secrets) or the `states` of backends.',
+    }),
+  ),
+  exact: Type.Optional(
+    Type.Boolean({
+      description:
+        'If true, secrets, certificates and the states of backends (drained, in maintenance) are restored too. Otherwise they keep their current values, and a rollback that would change the maintenance of an app, or remove the newer login of a team, needs `changeApps`.',
     }),
   ),
 });

@@ -33,6 +33,8 @@ import { type ConfigContext, submit, type WriteResult } from './submit.ts';
 
 /** Each attempt after the first means that a team has changed an app within the time of one commit. */
 const ATTEMPTS_MAX_COUNT = 64;
+/** A rollback must not revive a leaked password or an expired certificate, nor end the maintenance of a backend. */
+const KEPT_BY_DEFAULT: readonly Kept[] = ['certificates', 'states'];
 
 export interface DocumentContext extends ConfigContext {
   /** Returns undefined if the cluster has never had apps. */
@@ -54,6 +56,7 @@ export interface Replacement {
 export interface Rollback {
   readonly revision: number;
   readonly keep?: readonly (Kept | 'apps')[];
+  readonly exact?: boolean;
 }
 
 interface ReplaceParameters extends WriteParameters {
@@ -227,17 +230,19 @@ function treatApps(exchange: Exchange, keeper: AppKeeper, document: unknown) {
   };
 }
 
-export async function rollBack(exchange: Exchange, { revision, keep: words }: Rollback): Promise<WriteResult> {
+export async function rollBack(exchange: Exchange, { revision, keep: words, exact }: Rollback): Promise<WriteResult> {
   const { context, request } = exchange;
   const host = context.host();
-  const keep = words?.filter((word) => word !== 'apps');
+  const keep = exact === true ? words?.filter((word) => word !== 'apps') : KEPT_BY_DEFAULT;
   const command = { type: 'config.rollback', revision, ...(keep && { keep }) } as const;
   if (keep === undefined) return write(exchange, command);
   return untilCurrent(exchange, async () => {
     const keeper = await context.loadAppKeeper();
     const { state } = host;
     const config = readRollback(state, command);
-    if (config === undefined) return write(exchange, { type: command.type, revision });
+    const isKnown = clusterLevel(state) >= LEVEL_OF.rollbackKeep;
+    // The state machine reports the missing revision, or repeats the first result of the request.
+    if (config === undefined) return write(exchange, isKnown ? command : { type: command.type, revision });
     // The log has no command for a partial rollback, so the history records a replacement.
     const asReplacement = { type: 'config.replace', isRollback: true };
     if (keeper !== undefined && words?.includes('apps')) {
@@ -248,7 +253,6 @@ export async function rollBack(exchange: Exchange, { revision, keep: words }: Ro
     const undone =
       keep.includes('states') && keeper?.undoneByRollback(state, config, revision, conditionsOf(exchange).author);
     const doubts = refuseDoubts(request, 'rollback', undone || []);
-    const isKnown = clusterLevel(state) >= LEVEL_OF.rollbackKeep;
     const draft = isKnown ? command : { ...asReplacement, document: compact(ConfigSchema, config) };
     return withDoubts(await write(exchange, draft), doubts);
   });

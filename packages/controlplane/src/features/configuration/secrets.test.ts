@@ -149,7 +149,14 @@ it('keeps a rotated secret in a rollback and if an older file is applied again',
   await set('rotated', 'new');
   const rollback = (body: object) =>
     node.request('/v1/config/rollback', { method: 'POST', body: { revision, ...body } });
-  expect((await rollback({ keep: ['certificates'] })).body.changed).toBe(false);
+  for (const body of [
+    {},
+    { keep: [] },
+    { keep: ['states'] },
+    { keep: ['apps'] },
+    { exact: true, keep: ['certificates'] },
+  ])
+    expect((await rollback(body)).body.changed, JSON.stringify(body)).toBe(false);
   for (const query of ['keep=certificates', `keep=certificates&base=${revision}`]) {
     const preview = async (value: string) => (await put(`/v1/config?dryRun=true&${query}`, file(value))).body;
     expect(await preview('old')).toMatchObject({ changed: false, kept: ['secrets.rotated'] });
@@ -157,7 +164,7 @@ it('keeps a rotated secret in a rollback and if an older file is applied again',
     expect(await preview('(kept)')).toMatchObject({ changed: false, kept: [] });
     expect(await preview('edited')).toMatchObject({ changed: true, kept: [] });
   }
-  await rollback({});
+  await rollback({ exact: true });
   expect(served()).toEqual({ rotated: 'old' });
 });
 

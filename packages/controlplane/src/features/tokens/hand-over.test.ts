@@ -70,7 +70,7 @@ it('returns a secret to the first team if a rollback restores its value', async 
   const { admin, first, next, maySend } = await start();
   const { revision } = await must(admin('PUT', '/v1/secrets/other', { value: VALUE }));
   await must(next('PUT', SECRET, { value: NEW_VALUE }));
-  await must(admin('POST', '/v1/config/rollback', { revision, keep: [] }));
+  await must(admin('POST', '/v1/config/rollback', { revision, exact: true }));
   expect([await maySend(first), await maySend(next)]).toEqual([true, false]);
 });
 
@@ -132,8 +132,8 @@ describe.for(Object.entries(SENDERS))('after a team has removed a %s that sends 
   it("a rollback restores it only together with the team's value", async () => {
     const { admin, revision, isSent, replaceByAdmin } = await remove();
     await replaceByAdmin();
-    expect((await admin('POST', '/v1/config/rollback', { revision, keep: ['certificates'] })).status).toBe(409);
-    await must(admin('POST', '/v1/config/rollback', { revision, keep: [] }));
+    expect((await admin('POST', '/v1/config/rollback', { revision })).status).toBe(409);
+    await must(admin('POST', '/v1/config/rollback', { revision, exact: true }));
     expect(await isSent()).toBe(true);
   });
 });

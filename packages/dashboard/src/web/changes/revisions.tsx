@@ -15,12 +15,10 @@ import { warningsOf, DiffView } from './diff-view.tsx';
 const REVISIONS_STEP_COUNT = 20;
 /** The cluster stores no more than this. */
 const REVISIONS_MAX_COUNT = 1000;
-/** A rollback keeps renewed certificates and backend states, like `flotilla rollback`. */
-const KEEP = ['certificates', 'states'];
 
 /** Previews a rollback and runs it after confirmation, unless the configuration has changed since the preview. */
 async function rollBack(revision: number): Promise<void> {
-  const body = { revision, keep: KEEP };
+  const body = { revision };
   const page = pageName.peek();
   clearError();
   const preview = await request('POST /v1/config/rollback', { body, query: { dryRun: true } }).catch(showError);
@@ -32,8 +30,8 @@ async function rollBack(revision: number): Promise<void> {
       <>
         <p>
           {changed
-            ? 'This reverts all later changes on all nodes, including those made by others. Renewed certificates and backend states are kept.'
-            : 'Apart from renewed certificates and backend states, which are kept, the current configuration is the same as in that revision.'}
+            ? 'This reverts all later changes on all nodes, including those made by others. Secrets, renewed certificates and backend states are kept.'
+            : 'Apart from secrets, renewed certificates and backend states, which are kept, the current configuration is the same as in that revision.'}
         </p>
         <DiffView diff={diff} warnings={warningsOf(preview)} />
       </>
