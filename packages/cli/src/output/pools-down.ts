@@ -1,7 +1,7 @@
 /**
  * Finds pools without a healthy backend and explains why. Their requests fail even though the configuration is valid.
  */
-import { type BackendHealth, isRejection, type PoolConfig } from '@flotilla/shared';
+import { type BackendHealth, failsOpen, isRejection, type PoolConfig } from '@flotilla/shared';
 import { type ApiClient, LOCAL_READ, type MayLack } from '../client/index.ts';
 
 /** Version 0.1.0 does not send `state`. */
@@ -33,7 +33,7 @@ export async function describePoolsDown(client: ApiClient, down: PoolsDown): Pro
     if (backends.length === 0) return [`pool ${pool.name} has no backends, so its requests get 503`];
     const reasons = backends.slice(0, NAMED_COUNT).map((item) => `${item.backend}: ${reasonOf(item)}`);
     const rest = backends.length - reasons.length;
-    const result = pool.failOpen ? 'they are tried anyway (failOpen)' : 'its requests get 503';
+    const result = failsOpen(pool) ? 'they are tried anyway (failOpen)' : 'its requests get 503';
     const why = `${reasons.join(', ')}${rest > 0 ? ` and ${rest} more` : ''}`;
     // `failOpen` ignores verdicts, but not states and weights.
     if (!backends.some(isInService))

@@ -6,6 +6,7 @@ import {
   type AffinitySpec,
   type BackendDelta,
   type BackendSpec,
+  failsOpen,
   type HashSource,
   isSocketAddress,
   type ListenerSpec,
@@ -30,7 +31,7 @@ import {
   servedNames,
   virtualAddressesOf,
 } from '../features/configuration/state/index.ts';
-import { routedVerdict, shedsSessions, type VerdictRow } from '../features/health/state/index.ts';
+import { servedVerdict, shedsSessions, type VerdictRow } from '../features/health/state/index.ts';
 import { callHooks } from '../state/feature.ts';
 import { isSettingOn } from '../state/feature-level.ts';
 import type { Changes } from '../state/result.ts';
@@ -89,7 +90,7 @@ export function backendDelta(state: ReadonlyState, pool: string, id: string): Ba
     id,
     weight,
     state: admin,
-    verdict: routedVerdict(verdict, isSocketAddress(row.config.address)),
+    verdict: servedVerdict(verdict, state.pools.get(pool)?.health, isSocketAddress(row.config.address)),
     upSinceMs: upSinceMs(row, verdict),
   };
 }
@@ -113,6 +114,7 @@ function poolSpec(state: ReadonlyState, row: PoolRow, identities: IdentityHeader
     ...(identityHeaders.length > 0 && { identityHeaders }),
     adaptive: pool.adaptive ?? isSettingOn(state, 'adaptive'),
     upstream: { ...pool.upstream, tls: namedTls(state, row, discover) ?? pool.upstream.tls },
+    failOpen: failsOpen(pool),
     hash: hashSource(pool.hash.on),
     affinity: affinitySpec(pool.affinity),
     backends: backendIds(state, row).flatMap((id) => backendSpec(state, row.name, id) ?? []),
@@ -165,7 +167,7 @@ function backendSpec(state: ReadonlyState, pool: string, id: string): BackendSpe
     ...(healthPort === undefined ? {} : { healthPort }),
     weight,
     state: admin,
-    verdict: routedVerdict(verdict, isSocketAddress(row.config.address)),
+    verdict: servedVerdict(verdict, state.pools.get(pool)?.health, isSocketAddress(row.config.address)),
     ...(shedsSessions(state, key) && { shedsSessions: true }),
     upSinceMs: upSinceMs(row, verdict),
     priority,

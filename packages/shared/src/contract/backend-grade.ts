@@ -42,6 +42,7 @@ const GRADES: Readonly<Record<RoutedVerdict, { readonly inService: Grade; readon
   resuming: { inService: { ...SESSIONS, isLastResort: true }, leaving: SESSIONS },
   starting: { inService: { ...OPEN_WORK, isLastResort: true }, leaving: OPEN_WORK },
   ejected: { inService: { ...OPEN_WORK, isLastResort: true }, leaving: OPEN_WORK },
+  unproven: { inService: OPEN_WORK, leaving: OPEN_WORK },
   busy: { inService: OPEN_WORK, leaving: OPEN_WORK },
   down: { inService: NO_WORK, leaving: NO_WORK },
 };
@@ -58,10 +59,16 @@ const TREATED_AS: Readonly<Record<Fallback, Partial<Record<'unchecked' | 'checke
 export function gradeBackend(backend: BackendFacts, fallback: Fallback = 'none'): Grade {
   if (backend.state === 'maintenance') return NO_WORK;
   const { verdict } = backend;
-  const grades = GRADES[TREATED_AS[fallback][awaitsCheck(verdict) ? 'unchecked' : 'checked'] ?? verdict];
+  const treatedAs = TREATED_AS[verdict === 'unproven' ? 'none' : fallback];
+  const grades = GRADES[treatedAs[awaitsCheck(verdict) ? 'unchecked' : 'checked'] ?? verdict];
   if (isInService(backend)) return grades.inService;
   const isShedding = backend.shedsSessions === true && fallback === 'none';
   return isShedding && grades.leaving.keepsSessions ? OPEN_WORK : grades.leaving;
+}
+
+/** A backend that fails a check with a `role` may work well in another role, such as a replica that would get writes. */
+export function failsOpen(pool: { readonly failOpen: boolean; readonly health: Pick<HealthSpec, 'role'> }): boolean {
+  return pool.failOpen && pool.health.role === undefined;
 }
 
 export function poolFallback(backends: readonly BackendFacts[], failOpen: boolean): Fallback {
@@ -87,8 +94,8 @@ export function isHealthy(verdict: RoutedVerdict): boolean {
   return GRADES[verdict].inService.takesNew;
 }
 
-export function awaitsCheck(verdict: RoutedVerdict): verdict is 'starting' | 'resuming' {
-  return verdict === 'starting' || verdict === 'resuming';
+export function awaitsCheck(verdict: RoutedVerdict): verdict is 'starting' | 'resuming' | 'unproven' {
+  return verdict === 'starting' || verdict === 'resuming' || verdict === 'unproven';
 }
 
 /** The verdict as the API and the metrics report it. */

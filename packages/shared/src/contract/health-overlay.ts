@@ -11,7 +11,7 @@ export interface HealthOverlay {
   readonly down: readonly (BackendKey & {
     readonly isEjected?: true;
     readonly isBusy?: true;
-    readonly joining?: 'starting' | 'resuming';
+    readonly joining?: 'starting' | 'resuming' | 'unproven';
   })[];
   /** The backends that it uses although they are down or ejected. Versions up to 0.4.0 neither send nor read this. */
   readonly up?: readonly BackendKey[];

@@ -15,11 +15,12 @@ export type Algorithm = PoolConfig['algorithm'];
 export type BackendState = BackendConfig['state'];
 export type Verdict = 'up' | 'down' | 'unknown' | 'ejected';
 /**
- * Routing distinguishes two more kinds of `unknown`, for a backend that joins the traffic of a pool and awaits its check.
+ * Routing distinguishes more kinds of `unknown`, for a backend that joins the traffic of a pool and awaits its check.
  * It is `resuming` if it has served its sticky sessions until now, as during a drain, and `starting` otherwise.
+ * It is `unproven` if the check has a `role` that the backend has not confirmed, so that it is not even a last resort.
  * `busy` is the kind of `down` that keeps open connections (failure-kinds.ts).
  */
-export type RoutedVerdict = Verdict | 'starting' | 'resuming' | 'busy';
+export type RoutedVerdict = Verdict | 'starting' | 'resuming' | 'unproven' | 'busy';
 export type HashSource =
   | { readonly on: 'source-ip' }
   | { readonly on: 'path' }

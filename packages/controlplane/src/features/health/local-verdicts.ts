@@ -14,7 +14,7 @@ import {
 import { backendKey, type PoolRow, type ReadonlyState } from '../../state-machine/index.ts';
 import { backendIds } from '../configuration/state/index.ts';
 import type { Prober } from './prober.ts';
-import { routedVerdict } from './state/backend-facts.ts';
+import { servedVerdict } from './state/backend-facts.ts';
 import { lostBackends } from './state/machines.ts';
 import { isOnlyBusy, observersOf } from './state/observer-sets.ts';
 import type { VerdictRow } from './state/tables.ts';
@@ -56,9 +56,9 @@ export function localVerdicts(facts: LocalFacts, pool: PoolRow): LocalVerdict[] 
     if (config === undefined || row === undefined) continue;
     const isSocket = isSocketAddress(config.address);
     const own = ownVerdict(facts, pool.name, id);
-    const routed = routedVerdict(row, isSocket);
+    const routed = servedVerdict(row, pool.health, isSocket);
     const result = isSocket
-      ? socketVerdict(facts, pool.name, id)
+      ? socketVerdict(facts, pool, id)
       : checkedVerdict(facts, pool, { key, row, own, isLost: lost.has(id) });
     const checked = own === undefined && awaitsCheck(routed) && isUsable(result) ? routed : result;
     verdicts.push({
@@ -81,7 +81,7 @@ export function localVerdicts(facts: LocalFacts, pool: PoolRow): LocalVerdict[] 
     );
   // A backend that is unreliable but passes its checks is better than none, as is a socket that is up on another node.
   const isPromising = ({ here, routed }: LocalVerdict): boolean =>
-    here === 'held' || here === 'ejected' || (awaitsCheck(here) && isUsable(routed));
+    here === 'held' || here === 'ejected' || (here !== 'unproven' && awaitsCheck(here) && isUsable(routed));
   return verdicts.map((item) => (item.isEnabled && isPromising(item) ? { ...item, here: 'up' } : item));
 }
 
@@ -116,8 +116,9 @@ function ownVerdict({ state, isAlone, checks }: LocalFacts, pool: string, id: st
   return ok || isExcused ? 'up' : downVerdict(failure);
 }
 
-function socketVerdict(facts: LocalFacts, pool: string, id: string): LocalVerdict['here'] {
+function socketVerdict(facts: LocalFacts, { name: pool, health }: PoolRow, id: string): LocalVerdict['here'] {
   const { checks } = facts;
+  if (health.role !== undefined) return ownVerdict(facts, pool, id) ?? 'unproven';
   // A pass on another node makes the verdict `up`, but that node has checked a different server.
   return ownVerdict(facts, pool, id) ?? checks.joining(pool, id) ?? (checks.isKnownDown(pool, id) ? 'down' : 'up');
 }

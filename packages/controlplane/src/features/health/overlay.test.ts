@@ -1,5 +1,5 @@
 /** Tests which backends a node uses, with the real prober and state machine and probes that the test completes. */
-import { NO_HEALTH_OVERLAY, overlayVerdicts } from '@flotilla/shared';
+import { gradeBackend, NO_HEALTH_OVERLAY, overlayVerdicts, poolFallback } from '@flotilla/shared';
 import { waitFor } from '@flotilla/shared/testing';
 import { expect, it, onTestFinished } from 'vitest';
 import { compileRouting } from '../../state-machine/index.ts';
@@ -268,4 +268,28 @@ it.each([true, false])('keeps the sessions of an undrained Unix socket if anothe
   expect(overlayVerdicts(target.overlay)('api', 'b1') ?? routed).toBe('resuming');
   finishProbes({ b1: false });
   expect(verdicts()).toBe('down,up');
+});
+
+it.for([true, false])('uses a backend with a role only after a pass, despite failOpen (quorum: %s)', (canCommit) => {
+  const { log, overlay, target, edit, finishProbes, agree } = startNode({ failOpen: true });
+  edit({ protocol: 'redis', role: 'master' });
+  const used = (): string[] => {
+    overlay.update(log.state, canCommit, 1, true);
+    const { backends, failOpen } = compileRouting(log.state).pools[0]!;
+    const here = backends.map((spec) => ({
+      ...spec,
+      verdict: overlayVerdicts(target.overlay)('api', spec.id) ?? spec.verdict,
+    }));
+    const grades = here.map((backend) => gradeBackend(backend, poolFallback(here, failOpen)));
+    return here.flatMap(({ id }, at) => (grades[at]!.takesNew || grades[at]!.isLastResort ? id : []));
+  };
+  expect(used()).toEqual([]);
+  finishProbes({ b1: false, b2: false });
+  expect(used()).toEqual([]);
+  edit({ port: 6380 });
+  finishProbes({ b2: false });
+  expect(used()).toEqual(['b1']);
+  agree(true, 'api/b1');
+  edit({ port: 6381 });
+  expect(used()).toEqual(['b1']);
 });

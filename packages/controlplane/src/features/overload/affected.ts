@@ -6,6 +6,7 @@ import {
   CONDITION_LENGTH,
   type ConditionTable,
   type Fallback,
+  failsOpen,
   gradeBackend,
   isObject,
   poolFallback,
@@ -44,7 +45,7 @@ export function isInUse(state: ReadonlyState, { pool, backend }: Pick<AffectedBa
   const serves = (fallback: Fallback): boolean => gradeBackend(factsOf(backend), fallback).keepsSessions;
   const row = state.pools.get(pool);
   if (row === undefined) return false;
-  return serves('none') || serves(poolFallback(backendIds(state, row).map(factsOf), row.failOpen));
+  return serves('none') || serves(poolFallback(backendIds(state, row).map(factsOf), failsOpen(row)));
 }
 
 function badAgoMsOf(values: Float64Array, nowMs: number): number | null {

@@ -1,6 +1,7 @@
 /** Finds the problems of a pool that clients use, and of its backends. Pure. */
 import {
   awaitsCheck,
+  failsOpen,
   gradeBackend,
   isInService,
   isRejection,
@@ -75,7 +76,7 @@ function titleOf(name: string, { hosts }: PoolClients): string {
 }
 
 function poolDown(state: ReadonlyState, pool: PoolRow, backends: readonly Backend[], title: string): Finding {
-  const { name, failOpen, health } = pool;
+  const { name, health } = pool;
   const fields = { code: 'pool-down', subject: name } as const;
   const [first] = backends;
   if (first === undefined)
@@ -94,7 +95,7 @@ function poolDown(state: ReadonlyState, pool: PoolRow, backends: readonly Backen
   return {
     ...fields,
     summary: `No backend of ${title} is up (${failed.row.config.id}: ${reason})${advice}`,
-    ...(failOpen && { effect: 'Its requests still go to these backends because of failOpen, and may fail.' }),
+    ...(failsOpen(pool) && { effect: 'Its requests still go to these backends because of failOpen, and may fail.' }),
     ...(hasTime && { sinceLogMs: backends.reduce((latest, item) => Math.max(latest, item.health.sinceMs), 0) }),
   };
 }

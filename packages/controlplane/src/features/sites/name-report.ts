@@ -1,5 +1,5 @@
 /** Decides whether this site can serve a name, by checking each step of a client's path. */
-import { gradeBackend, isIpv6, type ListenerSpec, type RoutedVerdict } from '@flotilla/shared';
+import { failsOpen, gradeBackend, isIpv6, type ListenerSpec, type RoutedVerdict } from '@flotilla/shared';
 import { backendKey, type ReadonlyState } from '../../state-machine/index.ts';
 import { backendIds } from '../configuration/state/index.ts';
 import { backendFacts } from '../health/state/index.ts';
@@ -95,8 +95,9 @@ function shortageOf(sources: Sources, { pool: recorded, minHealthy }: SiteName, 
   if (worst === undefined || worst.count >= minHealthy) return '';
   const { pool, count } = worst;
   const text = `pool ${pool} has ${count} healthy ${count === 1 ? 'backend' : 'backends'} and needs ${minHealthy}`;
-  const failsOpen = count === 0 && sources.state.pools.get(pool)?.failOpen && usableCount(sources, pool, 1, 'all') > 0;
-  return failsOpen ? text + FAILS_OPEN : text;
+  const row = sources.state.pools.get(pool);
+  const usesFailed = count === 0 && row !== undefined && failsOpen(row) && usableCount(sources, pool, 1, 'all') > 0;
+  return usesFailed ? text + FAILS_OPEN : text;
 }
 
 function usableCount(

@@ -5,6 +5,7 @@
 import {
   type BackendFacts,
   type Grade,
+  failsOpen,
   gradeBackend,
   type KernelBackend,
   type KernelService,
@@ -93,8 +94,8 @@ function isBySource({ algorithm, affinity }: PoolRow): boolean {
   return affinity?.type === 'source-ip' || algorithm === 'rendezvous' || algorithm === 'maglev';
 }
 
-function graded({ failOpen }: PoolRow, backends: readonly Candidate[]): KernelBackend[] {
-  const fallback = poolFallback(backends, failOpen);
+function graded(pool: PoolRow, backends: readonly Candidate[]): KernelBackend[] {
+  const fallback = poolFallback(backends, failsOpen(pool));
   return backends.map(({ state, verdict, ...item }) => {
     const { takesNew, keepsOpen } = gradeBackend({ state, verdict, weight: item.weight }, fallback);
     return { ...item, takesNew, keepsOpen };

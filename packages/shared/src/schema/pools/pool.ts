@@ -296,7 +296,7 @@ export const PoolSchema = closed(
     failOpen: withDefault(
       Type.Boolean({
         description:
-          'If true and all backends are down, requests are sent to them anyway instead of getting a 503 response.',
+          'If true and all backends are down, requests are sent to them anyway instead of getting a 503 response. It has no effect if the check has a `role`.',
       }),
       false,
     ),

@@ -81,10 +81,22 @@ it.each([
 it('requires all checks of a returning master whose restart was not observed', () => {
   const { log, set, routed } = cluster({ health: { protocol: 'redis', role: 'master', healthyAfter: 15 } });
   const status = () => [routed(), isReturningMaster(log.state, 'api/b1')];
-  expect(status()).toEqual(['unknown', false]);
+  expect(status()).toEqual(['unproven', false]);
   log.observe('n1', true, 'api/b1');
   set('maintenance', 'enabled');
   expect(status()).toEqual(['starting', true]);
   log.observe('n1', true, 'api/b1');
   expect(status()).toEqual(['up', false]);
+});
+
+it.each([
+  { role: 'master', ok: null, expected: 'unproven' },
+  { role: 'replica', ok: null, expected: 'unproven' },
+  { role: 'replica', ok: false, expected: 'unproven' },
+  { role: 'replica', ok: true, expected: 'starting' },
+])('routes a $role as $expected after two maintenances if its check gave $ok', ({ role, ok, expected }) => {
+  const { log, set, routed } = cluster({ health: { protocol: 'redis', role } });
+  if (ok !== null) log.observe('n1', ok, 'api/b1');
+  set('maintenance', 'enabled', 'maintenance', 'enabled');
+  expect(routed()).toBe(expected);
 });

@@ -9,7 +9,7 @@ import { clusterLevel } from '../../../state/feature-level.ts';
 import type { PoolRow } from '../../../state/rows.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
 import type { BackendChange } from '../../configuration/state/index.ts';
-import { routedVerdict } from './backend-facts.ts';
+import { hasConfirmedRole, routedVerdict } from './backend-facts.ts';
 import { forgetBackend } from './observations.ts';
 import type { VerdictRow } from './tables.ts';
 import { reviewBackend } from './verdict-review.ts';
@@ -45,7 +45,9 @@ export function admitBackend(context: Context, key: string, change: BackendChang
     return reviewBackend(context, key);
   }
   const reason = 'returned to service, and waits for its health check';
-  restart(reason, { joining, returnIndex: index });
+  const lacksRole =
+    clusterLevel(state) >= LEVEL_OF.provenRoles && pool.health.role !== undefined && !hasConfirmedRole(row);
+  restart(reason, { joining, returnIndex: index, ...(lacksRole && { lacksRole }) });
   changes.notify('returned', key);
   if (row.verdict !== 'unknown')
     changes.verdict(key, { pool: pool.name, id: after.id, from: row.verdict, to: 'unknown', reason });

@@ -1,16 +1,23 @@
 /** Reads from the replicated state what `gradeBackend` needs to know about a backend. */
-import { type BackendFacts, downVerdict, type RoutedVerdict } from '@flotilla/shared';
+import { type BackendFacts, downVerdict, type HealthSpec, type RoutedVerdict } from '@flotilla/shared';
 import type { ReadonlyState } from '../../../state/state.ts';
 import type { VerdictRow } from './tables.ts';
 
 const REMOVED: BackendFacts = { state: 'maintenance', weight: 0, verdict: 'down' };
 
 /** `local` is a node's own verdict, which replaces that of the cluster. */
-export function backendFacts({ backends, verdicts }: ReadonlyState, key: string, local?: RoutedVerdict): BackendFacts {
-  const config = backends.get(key)?.config;
-  const row = verdicts.get(key);
-  if (config === undefined || row === undefined) return REMOVED;
-  return { state: config.state, weight: config.weight, verdict: local ?? routedVerdict(row) };
+export function backendFacts(state: ReadonlyState, key: string, local?: RoutedVerdict): BackendFacts {
+  const backend = state.backends.get(key);
+  const row = state.verdicts.get(key);
+  if (backend === undefined || row === undefined) return REMOVED;
+  const verdict = local ?? servedVerdict(row, state.pools.get(backend.pool)?.health);
+  return { state: backend.config.state, weight: backend.config.weight, verdict };
+}
+
+/** The facts for decisions of the state machine, whose results must not change. See `servedVerdict`. */
+export function replicatedFacts(state: ReadonlyState, key: string): BackendFacts {
+  const row = state.verdicts.get(key);
+  return backendFacts(state, key, row && routedVerdict(row));
 }
 
 /** With strict affinity, a session that left its backend would fail, so it stays for as long as the backend exists. */
@@ -26,4 +33,20 @@ export function routedVerdict({ verdict, joining, failure, outage }: VerdictRow,
   if (!isSocket) return outage === undefined ? downVerdict(failure) : 'down';
   // Another node's failed check can arrive before this node's overlay, and must not admit a socket that is starting.
   return joining ?? 'up';
+}
+
+/** The verdict by which a node sends traffic. Unlike `routedVerdict`, it has no part in the replicated state. */
+export function servedVerdict(
+  row: VerdictRow,
+  health: Pick<HealthSpec, 'role'> | undefined,
+  isSocket = false,
+): RoutedVerdict {
+  const verdict = routedVerdict(row, isSocket);
+  const isUnproven = health?.role !== undefined && !hasConfirmedRole(row) && (isSocket || row.verdict === 'unknown');
+  return isUnproven ? 'unproven' : verdict;
+}
+
+/** True if a backend has passed its latest check. A drain or maintenance does not cancel that pass. */
+export function hasConfirmedRole({ probe, returnIndex, lacksRole }: VerdictRow): boolean {
+  return probe === 'up' || (probe === 'unknown' && returnIndex !== undefined && lacksRole !== true);
 }

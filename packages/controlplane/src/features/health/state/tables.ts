@@ -46,6 +46,8 @@ export interface VerdictRow {
   readonly joining?: 'starting' | 'resuming';
   /** The log index at which the backend last returned from a drain or maintenance. It is part of the check's ID. */
   readonly returnIndex?: number;
+  /** Present if the backend had not passed the check of its `role` when it returned. */
+  readonly lacksRole?: true;
 }
 
 export interface MachineRow {

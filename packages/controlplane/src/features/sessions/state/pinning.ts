@@ -30,7 +30,7 @@ import type { CommandResult } from '../../../state/result.ts';
 import type { PoolRow } from '../../../state/rows.ts';
 import type { ReadonlyState, State } from '../../../state/state.ts';
 import { backendIds } from '../../configuration/state/index.ts';
-import { backendFacts, shedsSessions } from '../../health/state/index.ts';
+import { replicatedFacts, shedsSessions } from '../../health/state/index.ts';
 import type { PinsClear, PinsDelete, PinsPut } from './commands.ts';
 import { PIN_WORDS } from './pin-codec.ts';
 
@@ -226,12 +226,12 @@ function isDead(state: State, stored: StoredPin, nowS: number): boolean {
 
 /** Whether a backend may keep its pinned sessions, as a draining one does unless it is about to exit. */
 function mayServe(state: ReadonlyState, owner: SlotOwner, pool: PoolRow): boolean {
-  const facts = { ...backendFacts(state, owner.key), shedsSessions: shedsSessions(state, owner.key) };
+  const facts = { ...replicatedFacts(state, owner.key), shedsSessions: shedsSessions(state, owner.key) };
   if (gradeBackend(facts).keepsSessions) return true;
   // Reading the whole pool for each pin is expensive, so it is done only if a fallback could apply to this backend.
   if (!gradeBackend(facts, poolFallback([], pool.failOpen)).keepsSessions) return false;
   const ids = backendIds(state, pool);
-  const factsOf = (id: string) => backendFacts(state, `${pool.name}/${id}`);
+  const factsOf = (id: string) => replicatedFacts(state, `${pool.name}/${id}`);
   if (ids.some((id) => gradeBackend(factsOf(id)).takesNew)) return false;
   return gradeBackend(facts, poolFallback(ids.map(factsOf), pool.failOpen)).keepsSessions;
 }
