@@ -7,6 +7,7 @@ import { translateHaproxy } from './haproxy/index.ts';
 import { translateKeepalived } from './keepalived/index.ts';
 import { mergeMachine, nameAddresses, splitByMachine } from './translation/machines.ts';
 import { translateNginx } from './nginx/index.ts';
+import { declarePublicRoutes } from './result/public-routes.ts';
 import { type ImportedDocument, renderYaml, shortDocument } from './result/render.ts';
 import { closedItems, directoryWarnings, missingItems, nodeSettingLines } from './result/requirements.ts';
 import { type DirectiveReport, Report } from './translation/report.ts';
@@ -54,6 +55,7 @@ export async function importFiles(paths: readonly string[], options: ImportOptio
     else for (const files of splitByMachine(own, notes)) mergeMachine(draft, () => TRANSLATORS[format](files, context));
   }
   nameAddresses(draft);
+  declarePublicRoutes(draft);
   if (draft.listeners.length === 0)
     notes.push('The configuration has no listeners, so applying it stops all traffic. Import all files of the site.');
   if (draft.secrets.length > 0) notes.push(SECRETS_WARNING);

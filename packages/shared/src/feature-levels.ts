@@ -296,6 +296,7 @@ export const FEATURE_LEVELS = [
     features: {
       loginDecisions: 'A new or changed `jwt` or `oidc` filter must state whom it admits.',
       tlsFromSecret: 'A node with `tlsFromSecret` refuses connections without TLS.',
+      publicRoutes: 'Routes and apps have `public`, without which a write that opens a protected path is refused.',
       provenRoles: 'A backend that returns to service gets no traffic unless it has passed the check of its role.',
     },
     shims: [],

@@ -156,3 +156,13 @@ it.each<[string, object, string, object?]>([
 ])('refuses, with a remedy, a change that says: %s', (reason, listener, to, options) => {
   expect(() => expose(cluster(listener), 'a.test', to, options)).toThrow(new RegExp(`${reason}.*get config`, 's'));
 });
+
+it('declares a site public with --public, instead of copying the rules of its backends', () => {
+  const before = cluster(web([{ ...own, filters: [ADMIN_LOGIN] }]));
+  const { document } = expose(before, 'b.test', SHOP, { public: true });
+  expect(routesOf(document)).toEqual(['a.test>shop basic-auth/admin', 'b.test>b-test']);
+  expect(routesOn(document)[1]).toMatchObject({ public: true });
+  const existing = expose(before, 'b.test', FURTHER).document;
+  expect(() => expose(existing, 'b.test', SHOP)).toThrow('--public');
+  expect(routesOn(expose(existing, 'b.test', SHOP, { public: true }).document)[1]).toMatchObject({ public: true });
+});

@@ -46,6 +46,7 @@ export function exposeCommand(): Command {
     .addOption(
       durationOption('--timeout <time>', 'how long to wait for the certificate; 0 does not wait', CERTIFICATE_WAIT_MS),
     )
+    .option('--public', 'serve the site without the access rules that its backends have under other names')
     .option('--dry-run', 'show the changes without applying them')
     .option('-y, --yes', 'do not ask before removing backends');
   return withGuardOptions(command)

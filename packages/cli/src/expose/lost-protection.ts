@@ -65,4 +65,5 @@ export const openingRefusal = ({ rule, openUrl, closedUrl }: Opening): CliError 
   refusal(
     `${openUrl} would reach a backend without the ${rule} that protects it at ${closedUrl}`,
     'add the backends or the route, with the access rules that they need',
+    'If the site is meant to be open, add --public instead.',
   );

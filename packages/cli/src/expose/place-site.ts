@@ -30,6 +30,8 @@ export interface Site extends Backends {
   readonly httpPort: number;
   readonly httpsPort: number;
   readonly plainHttp?: boolean;
+  /** The site does not get the access rules that its backends have under other names. */
+  readonly public?: boolean;
   /** The name of a certificate in the configuration. */
   readonly certificate?: string;
   /** Orders a certificate even if the name is not public. */

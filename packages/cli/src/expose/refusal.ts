@@ -4,7 +4,8 @@ import { CliError } from '../cli-error.ts';
 import { FLOTILLA } from '../invocation.ts';
 
 /** `edit` says what to change in the configuration instead. */
-export function refusal(reason: string, edit: string): CliError {
+export function refusal(reason: string, edit: string, alternative?: string): CliError {
   const steps = `  ${FLOTILLA} get config > cluster.yaml\n  (${edit})\n  ${FLOTILLA} apply cluster.yaml`;
-  return new CliError(EXIT.failure, `${reason}, so nothing was changed. Make the change in a file:\n${steps}`);
+  const advice = alternative === undefined ? steps : `${steps}\n${alternative}`;
+  return new CliError(EXIT.failure, `${reason}, so nothing was changed. Make the change in a file:\n${advice}`);
 }

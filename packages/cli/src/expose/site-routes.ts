@@ -31,7 +31,8 @@ export function serveSite(
   wanted: readonly Route[],
 ): { listener: Listener; warnings: string[] } {
   const main = mainRouteOf(listener, host);
-  const isDone = main?.pool === pool && !isHidden(listener, host);
+  const lacksDeclaration = wanted.at(-1)?.public === true && main?.public !== true;
+  const isDone = main?.pool === pool && !isHidden(listener, host) && !lacksDeclaration;
   // Routes that no request reaches stay behind the main route, because they may be meant for later use.
   const unreached = ownRoutes(listener, host).filter((route) => route !== main && !running.special.includes(route));
   const served = isDone ? listener : withRoutes(listener, host, [...wanted, ...unreached], anchorOf(listener, host));

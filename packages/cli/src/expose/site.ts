@@ -124,6 +124,8 @@ function expand(
 function editWithoutOpening(plan: Plan): Edit {
   const { document, running, host, site, pool } = plan;
   const own = ownRules(plan, running, pool.name);
+  if (site.public === true)
+    return writeSite(plan, { ...own, routes: own.routes.map((route) => ({ ...route, public: true })) });
   const triedNames = new Set<string>();
   let rules = own;
   for (;;) {

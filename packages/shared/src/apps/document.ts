@@ -12,6 +12,7 @@ export interface Filter extends AnyFilter {
 
 export interface Route extends AnyRoute {
   readonly name?: string;
+  readonly public?: boolean;
   readonly filters?: readonly Filter[];
   readonly split?: readonly { readonly pool: string; readonly weight: number }[];
   readonly redirect?: { readonly scheme?: string | null; readonly host?: string | null; readonly port?: number } | null;

@@ -75,6 +75,7 @@ export function rulesOf(app: App, { poolName = app.app, keepsNames = false }: Ex
       ...(route.filters ?? []).map((filter, index) => own(filter, `${at}-${index}`)),
     ];
     return {
+      ...(app.public !== undefined && { public: app.public }),
       ...route,
       ...(!keepsNames && { name: routeName(app.app, route, at) }),
       ...(pool && { pool: poolFor(pool) }),

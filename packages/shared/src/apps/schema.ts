@@ -12,6 +12,7 @@ import {
   orNull,
   PoolSchema,
   RouteSchema,
+  sparse,
   text,
   type Validated,
   validateItem,
@@ -46,6 +47,13 @@ export const AppSchema = closed(
     renamedFrom: orNull(id('The previous name of the app. If that app exists and this one does not, it is renamed.')),
     ...POOL_FIELDS,
     filters: withDefault(filterList('Filters for all requests of the app. They run before those of its routes.'), []),
+    public: sparse(
+      12,
+      Type.Boolean({
+        description:
+          'If true, the app may serve paths that need an access rule on another host or port of the same backends. Its own filters still apply.',
+      }),
+    ),
     routes: list(
       RouteSchema,
       ROUTES_MAX_COUNT,
@@ -91,6 +99,7 @@ export interface App extends Omit<Pool, 'name'> {
   readonly hosts: readonly string[];
   readonly renamedFrom?: string | null;
   readonly filters?: readonly Filter[];
+  readonly public?: boolean;
   readonly routes?: readonly Route[];
   readonly pools?: readonly Pool[];
   readonly certificates?: readonly Certificate[];

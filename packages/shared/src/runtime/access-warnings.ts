@@ -8,6 +8,7 @@ import { routeFindings } from './route-findings.ts';
 export type { AccessView };
 
 interface AnyPool {
+  readonly health?: { readonly path?: string };
   readonly backends?: readonly { readonly address: string }[];
   readonly discover?: { readonly name: string; readonly port?: number | null } | null;
 }
@@ -41,7 +42,13 @@ export function backendIdentities({ backends = [], discover }: AnyPool): string[
 
 export function accessView({ listeners, pools }: AccessDocument): AccessView {
   const backends = new Map(pools.map((pool) => [pool.name, backendIdentities(pool)]));
-  return { listeners, pools: () => backends.keys(), backendsOf: (pool) => backends.get(pool) ?? [] };
+  const paths = new Map(pools.map(({ name, health }) => [name, health?.path]));
+  return {
+    listeners,
+    pools: () => backends.keys(),
+    backendsOf: (pool) => backends.get(pool) ?? [],
+    checkedPath: (pool) => paths.get(pool),
+  };
 }
 
 /** Returns the warnings that need no previous configuration. */
@@ -98,7 +105,7 @@ export function changeWarnings(before: AccessView, after: AccessView, scope: Cha
   return warnings;
 }
 
-const urlOf = ({ request, entrance: { listener } }: Arrival): string =>
+export const urlOf = ({ request, entrance: { listener } }: Arrival): string =>
   exampleText(request, listener.protocol, listener.port);
 
 function lossMessage({ open, closed, rule }: Opening): string {

@@ -26,6 +26,8 @@ export interface AccessView {
   readonly pools: (backends?: ReadonlySet<string>) => Iterable<string>;
   /** Returns the `backendIdentities` of a pool, or none if it does not exist. */
   readonly backendsOf: (pool: string) => readonly string[];
+  /** Returns the path of a pool's health check. */
+  readonly checkedPath?: (pool: string) => string | undefined;
 }
 
 export interface Opening {
@@ -49,7 +51,7 @@ export const hasSameSocket = (a: ServingListener, b: ServingListener): boolean =
   a.port === b.port && a.protocol === b.protocol && hasSameAddresses(a, b);
 
 export class BackendAnalysis {
-  readonly #entrances = new Entrances();
+  readonly entrances = new Entrances();
   readonly #isStrict: boolean;
 
   /** A user may replace one rule by another on purpose. The product's own edits must not, so they are checked strictly. */
@@ -58,13 +60,13 @@ export class BackendAnalysis {
   }
 
   get isExhausted(): boolean {
-    return this.#entrances.stepsCount > STEPS_MAX_COUNT;
+    return this.entrances.stepsCount > STEPS_MAX_COUNT;
   }
 
   /** Yields what a change opens. `changedPools` must include every pool whose backends may differ. */
   *openings(before: AccessView, after: AccessView, changedPools: Iterable<string>): Generator<Opening> {
     if (!before.listeners.some(hasRules)) return;
-    const exposures = this.#exposures(before, after, changedPools);
+    const exposures = this.exposures(before, after, changedPools).filter(({ entrance }) => !entrance.route.public);
     if (exposures.length === 0) return;
     const usersOf = poolsByBackend(before, new Set(exposures.flatMap(({ backends }) => backends)));
     const compared = exposures.flatMap(({ entrance, pool, backends }) => {
@@ -92,7 +94,7 @@ export class BackendAnalysis {
     for (const listener of web) {
       const other = web.find((each) => each.port !== listener.port && hasSameAddresses(each, listener));
       if (other === undefined || !hasRules(other)) continue;
-      for (const entrance of entrancesOf(listener)) {
+      for (const entrance of entrancesOf(listener).filter(({ route }) => !route.public)) {
         if (this.isExhausted) return;
         const own = poolsOf(entrance.route);
         const backends = own.flatMap(backendsOf);
@@ -111,13 +113,13 @@ export class BackendAnalysis {
     yield entrance;
     const { set, route } = entrance;
     const named = others.filter((other) => other.set.host !== set.host && coversHost(set.host, other.set.host));
-    const guarded = named.filter((other) => this.#entrances.ruleConditions(other).length > 0);
+    const guarded = named.filter((other) => this.entrances.ruleConditions(other).length > 0);
     for (const host of new Set(guarded.map((other) => other.set.host)))
       if (!this.isExhausted) yield { ...entrance, set: requestSet({ ...route.match, host }) };
   }
 
   /** Returns the routes that may deliver new requests, each with the backends that may get them. */
-  #exposures(before: AccessView, after: AccessView, changedPools: Iterable<string>): Exposure[] {
+  exposures(before: AccessView, after: AccessView, changedPools: Iterable<string>): Exposure[] {
     const gained = new Map<string, string[]>();
     for (const pool of changedPools) {
       const known = new Set(before.backendsOf(pool));
@@ -148,13 +150,13 @@ export class BackendAnalysis {
     const found = new Map(added.map((at) => [at, entranceAt(listener, at)]));
     // The requests of a removed route go to others.
     for (const { match } of removed)
-      for (const other of this.isExhausted ? [] : this.#entrances.overlapping(listener, requestSet(match)))
+      for (const other of this.isExhausted ? [] : this.entrances.overlapping(listener, requestSet(match)))
         found.set(other.at, other);
     return [...found.values()].toSorted((a, b) => a.at - b.at);
   }
 
   #sharingUrls(entrance: Entrance, listener: ServingListener, isShared: (pool: string) => boolean): Entrance[] {
-    return this.#entrances.overlapping(listener, entrance.set).filter(({ route }) => poolsOf(route).some(isShared));
+    return this.entrances.overlapping(listener, entrance.set).filter(({ route }) => poolsOf(route).some(isShared));
   }
 
   /**
@@ -162,7 +164,7 @@ export class BackendAnalysis {
    * `others` that did, and one that was just as open shows that the path is public.
    */
   *#openingsOf(entrance: Entrance, ofSameUrl: readonly Entrance[], others: readonly Entrance[]): Generator<Opening> {
-    const entrances = this.#entrances;
+    const entrances = this.entrances;
     const arrivalsAt = (all: readonly Entrance[], forwarded: ExampleRequest, hosts?: string[]) =>
       all.values().flatMap((old) => entrances.arrivals(old, forwarded, hosts));
     const olds = others.length > 0 ? others : ofSameUrl;
@@ -179,29 +181,25 @@ export class BackendAnalysis {
           else if (result !== null) publicOnes.add(result.entrance);
         }
     }
-    yield* check(this.#examples(entrance, olds, [{}]));
+    yield* check(this.examples(entrance, olds, [{}]));
     // A route that made an example public may not have got all requests of that kind.
     const gaps = [...publicOnes].flatMap((old) => entrances.gaps(old));
-    if (gaps.length > 0) yield* check(this.#examples(entrance, olds, gaps));
+    if (gaps.length > 0) yield* check(this.examples(entrance, olds, gaps));
   }
 
   /** Yields requests, as the backend gets them, that `entrance` may deliver and a rule of `olds` may cover. Each meets a hint. */
-  *#examples(
-    entrance: Entrance,
-    olds: readonly Entrance[],
-    hints: readonly AnyConditions[],
-  ): Generator<ExampleRequest> {
+  *examples(entrance: Entrance, olds: readonly Entrance[], hints: readonly AnyConditions[]): Generator<ExampleRequest> {
     const own = anyClient(entrance.set.conditions);
     const [searched, yielded] = [new Set<string>(), new Set<string>()];
     for (const old of olds) {
-      const rules = this.#entrances.ruleConditions(old);
+      const rules = this.entrances.ruleConditions(old);
       // A deny list that is only edited, or differs between listeners, is not lost.
       if (old.listener.deny?.length && !entrance.listener.deny?.length)
         rules.push({ clientIp: [...old.listener.deny] });
       for (const rule of rules) {
         const covered = [anyClient(old.set.conditions), anyHost(rule)];
         if (!addIfNew(searched, [covered, old.route.rewrite?.pathPrefix])) continue;
-        const exceptions = [entrance, old].flatMap((each) => this.#entrances.exceptions(each)).map(anyClient);
+        const exceptions = [entrance, old].flatMap((each) => this.entrances.exceptions(each)).map(anyClient);
         for (const extra of hints.flatMap((hint) => [{}, ...exceptions].map((each) => [anyClient(hint), each]))) {
           // After a rewrite, the conditions of the two routes refer to different paths, and cannot be combined.
           const found = [old, entrance].some(rewritesPrefix)
@@ -214,29 +212,29 @@ export class BackendAnalysis {
   }
 
   *#meeting(all: readonly AnyConditions[], entrance: Entrance): Generator<ExampleRequest> {
-    this.#entrances.stepsCount += STEPS_PER_EXAMPLE_COUNT;
+    this.entrances.stepsCount += STEPS_PER_EXAMPLE_COUNT;
     for (const request of this.isExhausted ? [] : candidateRequests(all)) {
-      this.#entrances.stepsCount += STEPS_PER_EXAMPLE_COUNT;
+      this.entrances.stepsCount += STEPS_PER_EXAMPLE_COUNT;
       if (this.isExhausted) return;
       if (all.every((conditions) => meets(request, conditions))) yield forwardedRequest(entrance, request);
     }
   }
 }
 
-interface Exposure {
+export interface Exposure {
   readonly entrance: Entrance;
   /** Null if the route is unchanged, and only these backends are new to it. */
   readonly pool: string | null;
   readonly backends: readonly string[];
 }
 
-const isAdmitted = ({ rules }: Arrival): boolean => !rules.some(({ refuses }) => refuses);
+export const isAdmitted = ({ rules }: Arrival): boolean => !rules.some(({ refuses }) => refuses);
 
 /**
  * Returns the first of `olds` that was as open, or else the opening. A rule that another one replaces opens nothing. With
  * `isStrict`, that holds only if both are about addresses.
  */
-function compare(open: Arrival, olds: Iterable<Arrival>, isStrict: boolean): Arrival | Opening | null {
+export function compare(open: Arrival, olds: Iterable<Arrival>, isStrict: boolean): Arrival | Opening | null {
   const isSame = (a: AccessRule, b: AccessRule): boolean =>
     (a.label === b.label && a.detail === b.detail) || (isStrict && a.needsAddress === true && b.needsAddress === true);
   const lacking = ({ rules }: Arrival, from: Arrival): AccessRule | undefined =>
@@ -255,7 +253,7 @@ const isAsPublic = (old: ServingListener, listener: ServingListener): boolean =>
   !old.addresses?.length || old.name === listener.name || hasSameAddresses(old, listener);
 
 /** With `backendPort`, the port of the listener decides which service of a backend gets the connection. */
-const reachesSamePort = ({ listener: a }: Entrance, { listener: b }: Entrance): boolean =>
+export const reachesSamePort = ({ listener: a }: Entrance, { listener: b }: Entrance): boolean =>
   a.port === b.port || ((a.backendPort ?? 'fixed') === 'fixed' && (b.backendPort ?? 'fixed') === 'fixed');
 
 function losesGate(previous: ServingListener, listener: ServingListener): boolean {
@@ -294,7 +292,7 @@ function entranceAt(listener: ServingListener, at: number): Entrance {
 const entrancesOf = (listener: ServingListener): Entrance[] =>
   listener.routes.flatMap((route, at) => (poolsOf(route).length > 0 ? entranceAt(listener, at) : []));
 
-function entrancesByPool({ listeners }: AccessView, pools: ReadonlySet<string>): Map<string, Entrance[]> {
+export function entrancesByPool({ listeners }: AccessView, pools: ReadonlySet<string>): Map<string, Entrance[]> {
   const found = new Map<string, Entrance[]>();
   for (const listener of pools.size === 0 ? [] : listeners)
     listener.routes.forEach((route, at) => {
@@ -304,7 +302,7 @@ function entrancesByPool({ listeners }: AccessView, pools: ReadonlySet<string>):
   return found;
 }
 
-function poolsByBackend(view: AccessView, backends: ReadonlySet<string>): Map<string, string[]> {
+export function poolsByBackend(view: AccessView, backends: ReadonlySet<string>): Map<string, string[]> {
   const found = new Map<string, string[]>();
   for (const pool of view.pools(backends))
     for (const backend of view.backendsOf(pool)) if (backends.has(backend)) found.getOrInsert(backend, []).push(pool);

@@ -15,6 +15,8 @@ import { OverlapIndex, type PlacedRoute } from './overlap-index.ts';
 import type { RoutedListener } from './route-findings.ts';
 
 export interface ServingRoute extends AnyRoute {
+  readonly name?: string;
+  readonly public?: boolean;
   readonly split?: readonly { readonly pool: string; readonly weight?: number }[];
   readonly files?: { readonly root: string };
   readonly rewrite?: { readonly pathPrefix?: string | null; readonly path?: string };
@@ -93,7 +95,7 @@ function refusal(label: string, conditions: AnyConditions | undefined): AccessRu
   return exempt.length === 0 ? { label, refuses: true } : { label, detail: exempt.join(), needsAddress: true };
 }
 
-function ruleOf(filter: AnyFilter & { readonly name?: string; readonly optional?: boolean }): AccessRule[] {
+export function ruleOf(filter: AnyFilter & { readonly name?: string; readonly optional?: boolean }): AccessRule[] {
   const { type, when, name = '', optional } = filter;
   if (type === 'deny') return [refusal('deny filter', when)];
   if (type === 'client-certificate') return optional === true ? [] : [{ label: CLIENT_CERTIFICATE }];
@@ -158,13 +160,13 @@ export class Entrances {
 
   /** Returns the conditions that exempt a request from a filter of the route, or from an earlier route. */
   exceptions(entrance: Entrance): AnyConditions[] {
-    const earlier = this.#routesAhead(entrance).flatMap(({ match }) => match?.not ?? []);
+    const earlier = this.routesAhead(entrance).flatMap(({ match }) => match?.not ?? []);
     return [...exceptionsOf({ filters: filtersOf(entrance) }), ...earlier];
   }
 
   /** Returns the conditions of the requests that the route excludes, or loses to an earlier one. */
   gaps(entrance: Entrance): AnyConditions[] {
-    return [...(entrance.route.match?.not ?? []), ...this.#routesAhead(entrance).map(({ match = {} }) => match)];
+    return [...(entrance.route.match?.not ?? []), ...this.routesAhead(entrance).map(({ match = {} }) => match)];
   }
 
   /** Yields the ways in which the route delivers `forwarded` to its backend, each under another host name. */
@@ -190,7 +192,7 @@ export class Entrances {
   #rulesFor(entrance: Entrance, request: ExampleRequest): AccessRule[] | null {
     this.stepsCount++;
     if (!meets(request, entrance.route.match)) return null;
-    const ahead = this.#routesAhead(entrance);
+    const ahead = this.routesAhead(entrance);
     this.stepsCount += ahead.length;
     const takers = ahead.filter(({ match }) => meets(request, match));
     if (!takers.every(refusesAll)) return null;
@@ -202,7 +204,8 @@ export class Entrances {
     ];
   }
 
-  #routesAhead(entrance: Entrance): ServingRoute[] {
+  /** Returns the earlier routes that may take some of its requests. */
+  routesAhead(entrance: Entrance): ServingRoute[] {
     return this.#ahead.getOrInsertComputed(entrance, () =>
       this.overlapping(entrance.listener, entrance.set)
         .filter(({ at, route }) => at < entrance.at && !route.passthrough === !entrance.route.passthrough)

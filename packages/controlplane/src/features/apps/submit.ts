@@ -33,7 +33,7 @@ import { affectedBy, effectsOfProposal, refuseAffected } from './gate/gate.ts';
 import { itemsOfDocument, itemsOfState, locator } from './input/locate.ts';
 import { distinct } from './input/parse.ts';
 import { type Proposal, refuseUndecided } from './planning/proposal.ts';
-import { checkProposal } from './scope/scope.ts';
+import { checkProposal, liftableRules } from './scope/scope.ts';
 import { basisOf } from './state/basis.ts';
 import { NO_CHANGE } from './state/commands.ts';
 import type { Options } from './planning/target.ts';
@@ -185,10 +185,12 @@ function examine({ context, request }: Exchange, proposal: Proposal, rows: Delta
     locate(rewordMessage(detail));
   if (proposal.locate) return examineDocument(context, request, proposal.document, reworded(proposal.locate));
   const { targets, delta } = proposal;
+  const scope = request.caller?.scope;
+  const mayLift = scope && liftableRules(context.host().state, scope, proposal);
   return examineDelta(
     context,
     request,
-    { delta, rows },
+    { delta, rows, isRollback: proposal.restores !== undefined, mayLift },
     {
       inDelta: reworded(locator(targets, itemsOfDocument(delta))),
       inResult: (after) => reworded(locator(targets, itemsOfState(after))),

@@ -16,11 +16,13 @@ import { NEWEST_LEVEL } from '@flotilla/shared/schema';
 import type { FastifyRequest } from 'fastify';
 import { refuseTakenPorts, takenPorts, type WriteParameters } from '../../api/exchange.ts';
 import type { Draft } from '../../host/cluster-host.ts';
+import { sealDraft } from '../../secrets/seal-draft.ts';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import { admit, preview } from './admission.ts';
 import { checkBgpNodes } from './bgp-checks.ts';
 import { checkPlannedCertificates, refuseUndecryptable } from './certificate-checks.ts';
 import { refusePlannedDnsErrors } from './dns-errors.ts';
+import { type MayLift, refuseOpeningDraft, refuseOpeningPlan } from './opened-paths.ts';
 import { accessWarnings } from './route-warnings.ts';
 import { isEmptyPlan } from './state/config-plan.ts';
 import { type Delta, type DeltaRows, planDelta } from './state/delta.ts';
@@ -95,6 +97,7 @@ export async function examineDocument(
   try {
     const { changed, summary, diff, warnings } = await preview(host, context.sealing, given);
     const admitted = dryRun ? given : ((await admit(host, context.sealing, given)).draft as typeof given);
+    await refuseOpeningDraft(host, dryRun ? sealDraft(context.sealing, given) : admitted);
     const found = [...checkBgpNodes(host, admitted, force), ...(await checkMembers(context, request, admitted))];
     return {
       changed,
@@ -115,11 +118,19 @@ interface DeltaPaths {
   readonly inResult: (after: ReadonlyState) => Locate;
 }
 
+interface DeltaChange {
+  readonly delta: Delta;
+  readonly rows: DeltaRows;
+  /** A rollback returns to routes that were accepted before, so it may open a protected path. */
+  readonly isRollback: boolean;
+  readonly mayLift: MayLift;
+}
+
 /** Unlike the checks of a document, these read only the items that change. */
 export async function examineDelta(
   context: ConfigContext,
   request: FastifyRequest,
-  { delta, rows }: { readonly delta: Delta; readonly rows: DeltaRows },
+  { delta, rows, isRollback, mayLift }: DeltaChange,
   paths: DeltaPaths,
 ): Promise<Examined> {
   const { state } = context.host();
@@ -137,6 +148,7 @@ export async function examineDelta(
   const ofAccess = accessWarnings(state, plan).map(paths.inResult(after));
   const ofPlan = await located(paths.inResult(after), async () => {
     refusePlannedDnsErrors(state, plan);
+    if (!isRollback) refuseOpeningPlan(state, plan, mayLift);
     if (Object.keys(plan.certificates).length === 0) return [];
     refuseUndecryptable(state, plan, keyring);
     return checkPlannedCertificates(state, plan, { keyring, warnsOfAll: false });

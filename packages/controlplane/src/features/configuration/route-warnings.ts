@@ -68,7 +68,7 @@ export function writtenRouteWarnings(state: ReadonlyState, draft: Draft, revisio
 }
 
 /** The first overlay that has a row decides it. */
-function viewOf(state: ReadonlyState, overlays: readonly Overlay[] = []): AccessView {
+export function viewOf(state: ReadonlyState, overlays: readonly Overlay[] = []): AccessView {
   const rowOf = <P extends keyof Overlay>(part: P, key: string) => {
     for (const { [part]: rows } of overlays)
       if (rows !== undefined && Object.hasOwn(rows, key)) return rows[key] as NonNullable<Overlay[P]>[string];
@@ -86,6 +86,7 @@ function viewOf(state: ReadonlyState, overlays: readonly Overlay[] = []): Access
       for (const [name, { discover }] of state.pools.entries()) if (discover) found.add(name);
       return found;
     },
+    checkedPath: (name) => (rowOf('pools', name) ?? state.pools.get(name))?.health.path,
     backendsOf(name) {
       const changed = rowOf('pools', name);
       const pool = changed === undefined ? state.pools.get(name) : changed;

@@ -17,6 +17,7 @@ import { checkBgpNodes } from './bgp-checks.ts';
 import { guardOf, type GuardParameters } from './guard-query.ts';
 import { commitInSteps } from './large-document.ts';
 import { checkLoginDecisions } from './login-decisions.ts';
+import { refuseOpeningDraft } from './opened-paths.ts';
 import { writtenMistakes } from './planned-mistakes.ts';
 import { checkSingleRoute, writtenRouteWarnings } from './route-warnings.ts';
 import type { ConfigCommand } from './state/plan-result.ts';
@@ -68,6 +69,7 @@ export async function submit(
     const bgpWarnings = checkBgpNodes(host, given, force);
     const found = await Promise.all([context.checkChange(request, given), takenPorts(context, request, given)]);
     checkSingleRoute(host.state, given, force);
+    if (!isRollback) await refuseOpeningDraft(host, sealDraft(context.sealing, given));
     const { affectedApps } = await judgeWrite(context, request, sealDraft(context.sealing, given), { isReplacement });
     const warnings = [...result.warnings, ...bgpWarnings, ...found.flat()];
     return { ...result, warnings, ...(affectedApps.length > 0 && { affectedApps }) };
@@ -78,6 +80,7 @@ export async function submit(
   const isLarge = given.type === 'config.replace' && hasLargeBody(request);
   const { draft, plan } = await admit(host, context.sealing, given, isLarge);
   checkBgpNodes(host, draft, force);
+  if (!isRollback) await refuseOpeningDraft(host, draft, plan);
   await context.checkChange(request, draft);
   await refuseTakenPorts(context, request, draft);
   const judge = (key = {}) => judgeWrite(context, request, { ...draft, ...key }, { isReplacement });

@@ -137,6 +137,13 @@ export const RouteSchema = closed(
       5,
       filterList('Steps such as authentication or compression. They run in order, after those of the listener.'),
     ),
+    public: sparse(
+      12,
+      Type.Boolean({
+        description:
+          'If true, the route may serve paths that need an access rule on another host or port of the same backend. Its own filters still apply.',
+      }),
+    ),
     timeouts: sparse(5, TimeoutsSchema),
     buffering: sparse(6, BufferingSchema),
     maxRequestBodyBytes: sparse(5, bodyBytes("Overrides the listener's limit for request bodies. 0 means no limit.")),

@@ -37,7 +37,7 @@ export interface HeaderEdits {
 }
 
 export function routeSpec(route: RouteConfig): RouteSpec {
-  const { match, headers, ...others } = route;
+  const { match, headers, public: _declaration, ...others } = route;
   const unchanged = Object.fromEntries(Object.entries(others).filter(([name]) => !(name in ACTION_FIELDS)));
   const { host, pathPrefix, path, method, header, sni, ...extended } = match;
   const edits = (side: { readonly set: Readonly<Record<string, string>>; readonly remove: readonly string[] }) => ({

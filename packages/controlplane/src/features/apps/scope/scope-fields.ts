@@ -11,7 +11,7 @@ const FILTER = 'type when forPool';
 
 /** By the name of the field that holds the object, or for a filter, by its type. */
 const LISTS: Readonly<Record<string, string>> = {
-  app: `app hosts renamedFrom filters routes pools certificates certificate acme plainHttp httpPort httpsPort address ${POOL}`,
+  app: `app hosts renamedFrom filters public routes pools certificates certificate acme plainHttp httpPort httpsPort address ${POOL}`,
 
   pools: `name ${POOL}`,
   hash: 'on',
@@ -34,7 +34,7 @@ const LISTS: Readonly<Record<string, string>> = {
   backends: 'id address weight state priority tags healthPort',
 
   routes:
-    'name match pool split redirect respond rewrite headers filters timeouts buffering maxRequestBodyBytes maxResponseBodyBytes',
+    'name match pool split redirect respond rewrite headers filters public timeouts buffering maxRequestBodyBytes maxResponseBodyBytes',
   match: `${CONDITIONS} sni`,
   when: CONDITIONS,
   not: CONDITIONS,

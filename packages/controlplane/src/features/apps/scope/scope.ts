@@ -1,5 +1,5 @@
 /** Refuses a change of apps that exceeds the scope of the caller's token. `scope-file.ts` checks the fields of each file. */
-import type { ErrorDetail, TokenScope } from '@flotilla/shared';
+import type { AnyRoute, ErrorDetail, TokenScope } from '@flotilla/shared';
 import { type App, DEFAULT_PORTS, type Listener, mainPoolOf, siteOf, widerHosts } from '@flotilla/shared/apps';
 import { DISCOVERED_DEFAULT_COUNT, ERRORS_MAX_COUNT } from '@flotilla/shared/schema';
 import { compileRouting, type ReadonlyState } from '../../../state-machine/index.ts';
@@ -69,6 +69,14 @@ export function checkProposal(
     ),
     ...ofApp(exceededLimits(own, targets)),
   ]);
+}
+
+/** Returns a test for whether a protected route is the team's own. `public` must not get it around any other. */
+export function liftableRules(state: ReadonlyState, scope: TokenScope, { targets }: Proposal) {
+  const own = new Holdings(state, scope);
+  const hosts = new Set(targets.flatMap(({ app }) => app.hosts));
+  return ({ route }: { readonly route: AnyRoute }): boolean =>
+    hosts.has(siteOf(route)) || own.has('host', siteOf(route));
 }
 
 function foreignItems(own: Holdings, { owns, leftovers, origins, previous }: Target): string[] {

@@ -1,0 +1,192 @@
+/**
+ * Finds the routes that a change opens as a way around an access rule: they deliver a request that needs the rule under
+ * another host name or port of the same backend. Such a change is refused, so every finding has an example request.
+ */
+import { accessFilters, refusesAll } from '../route-order/index.ts';
+import {
+  type AccessView,
+  BackendAnalysis,
+  compare,
+  entrancesByPool,
+  type Exposure,
+  hasSameSocket,
+  isAdmitted,
+  type Opening,
+  poolsByBackend,
+  reachesSamePort,
+} from './backend-findings.ts';
+import { type Arrival, type Entrance, hasRules, poolsOf, ruleOf } from './entrances.ts';
+import { ANY_REQUEST, type ExampleRequest } from './example-requests.ts';
+
+/** Monitors and certificate authorities cannot log in, so a route for only one of these paths is meant to be open. */
+const ANONYMOUS_PATH = /^\/(\.well-known\/acme-challenge(\/|$)|(health|healthz|livez|ready|readyz)$)/;
+/** A plug-in may have nothing to do with access, and a list of blocked clients does not make a path private. */
+const WEAK_RULES = new Set(['plugin filter', 'deny list']);
+const UNNAMED_PATH = '/any-path';
+
+export interface OpenedPathOptions {
+  /** Must include every pool whose backends may differ. By default, all are compared. */
+  readonly changedPools?: Iterable<string>;
+  /** Whether `public` on another route may lift the rules of this one. By default, it may lift all. */
+  readonly mayLift?: (closed: Entrance) => boolean;
+}
+
+/** Yields at most one opening for each route. Both of its arrivals refer to `after`. */
+export function* openedPaths(before: AccessView, after: AccessView, options: OpenedPathOptions = {}) {
+  if (after.listeners.some(hasRules)) yield* new Search(before, after, options).openings();
+}
+
+class Search {
+  readonly #analysis = new BackendAnalysis();
+  readonly #entrances = this.#analysis.entrances;
+  readonly #before: AccessView;
+  readonly #after: AccessView;
+  readonly #options: OpenedPathOptions;
+  readonly #guarded = new Map<string, Entrance[]>();
+  readonly #previous = new Map<string, readonly Entrance[]>();
+  /** The pairs of a kind of route and a pool that have no conflict. An app repeats its routes for each of its hosts. */
+  readonly #harmless = new Set<string>();
+
+  constructor(before: AccessView, after: AccessView, options: OpenedPathOptions) {
+    this.#before = before;
+    this.#after = after;
+    this.#options = options;
+  }
+
+  *openings(): Generator<Opening> {
+    const { changedPools = this.#after.pools(), mayLift } = this.#options;
+    const exposures = this.#analysis
+      .exposures(this.#before, this.#after, changedPools)
+      .filter(({ entrance }) => !this.#isAnonymous(entrance) && (mayLift !== undefined || !entrance.route.public));
+    if (exposures.length === 0) return;
+    const usersOf = poolsByBackend(this.#after, new Set(exposures.flatMap(({ backends }) => backends)));
+    const poolsFor = ({ pool, backends }: Exposure): Set<string> =>
+      new Set([...(pool === null ? [] : [pool]), ...backends.flatMap((backend) => usersOf.get(backend) ?? [])]);
+    const pools = new Set([...exposures.flatMap(({ pool }) => pool ?? []), ...usersOf.values().flatMap((all) => all)]);
+    for (const [pool, all] of entrancesByPool(this.#after, pools)) this.#guarded.set(pool, this.#withRules(all));
+    const reported = new Set<string>();
+    for (const exposure of exposures) {
+      const { listener, at } = exposure.entrance;
+      if (this.#analysis.isExhausted) return;
+      if (reported.has(`${listener.name} ${at}`)) continue;
+      const found = poolsFor(exposure)
+        .values()
+        .flatMap((pool) => this.#newConflicts(exposure, pool));
+      for (const opening of found.take(1)) {
+        reported.add(`${listener.name} ${at}`);
+        yield opening;
+      }
+    }
+  }
+
+  #isAnonymous({ set, route }: Entrance): boolean {
+    if (route.rewrite?.pathPrefix || route.rewrite?.path) return false;
+    const isChecked = (pool: string): boolean => this.#after.checkedPath?.(pool) === set.path;
+    return ANONYMOUS_PATH.test(set.path) || (set.isExact && set.path !== '/' && poolsOf(route).some(isChecked));
+  }
+
+  /** Returns one route of each kind that may have an access rule. */
+  #withRules(all: readonly Entrance[]): Entrance[] {
+    const guarded = all.filter(
+      (each) => !this.#analysis.isExhausted && this.#entrances.ruleConditions(each).length > 0,
+    );
+    const kinds = new Map<string, Entrance>();
+    for (const each of guarded) kinds.getOrInsert(`${this.#options.mayLift?.(each)} ${this.#kindOf(each)}`, each);
+    return [...kinds.values()];
+  }
+
+  /** Returns a text that is equal for routes that treat all requests alike, and differ only in their host. */
+  #kindOf(entrance: Entrance): string {
+    const { listener, route, set } = entrance;
+    const filters = [listener, route].flatMap(accessFilters).map((filter) => [ruleOf(filter), filter.when]);
+    const routes = [route, ...this.#entrances.routesAhead(entrance)].map((each) => [
+      { ...each.match, host: null },
+      refusesAll(each),
+    ]);
+    const text = JSON.stringify([listener.name, route.public, route.passthrough, route.rewrite, filters, routes]);
+    const dependsOnHost = set.host.startsWith('*') || /"(host|hostRegex)":"/.test(text);
+    return dependsOnHost ? `${set.host} ${text}` : text;
+  }
+
+  /** Yields the requests that get around a rule of the routes to `pool`, and could not do so before. */
+  *#newConflicts({ entrance, backends }: Exposure, pool: string): Generator<Opening> {
+    const guarded = this.#guarded.get(pool) ?? [];
+    this.#entrances.stepsCount += 1 + guarded.length;
+    if (guarded.length === 0) return;
+    const key = `${pool} ${this.#kindOf(entrance)}`;
+    if (this.#harmless.has(key)) return;
+    const binding = guarded.filter(
+      (other) => reachesSamePort(other, entrance) && !(entrance.route.public && this.#options.mayLift?.(other)),
+    );
+    let previous: readonly Entrance[] | undefined;
+    for (const { forwarded, opening } of this.#conflicts(entrance, binding, pool)) {
+      previous ??= this.#previousEntrances(pool, backends);
+      if (!this.#wasAccepted(opening.open, forwarded, previous)) yield opening;
+    }
+    if (previous === undefined) this.#harmless.add(key);
+  }
+
+  *#conflicts(entrance: Entrance, guarded: readonly Entrance[], pool: string) {
+    const entrances = this.#entrances;
+    for (const other of guarded)
+      for (const forwarded of this.#analysis.examples(entrance, [other], [{}]))
+        for (const open of entrances.arrivals(entrance, forwarded).filter(isAdmitted))
+          for (const closed of entrances.arrivals(other, forwarded)) {
+            const opening = hasSameOrigin(open, closed) ? null : compare(strong(open), [strong(closed)], false);
+            if (opening !== null && 'rule' in opening && this.#protects(opening, forwarded, pool))
+              yield { forwarded, opening };
+          }
+  }
+
+  /** A rule protects nothing if its host never leads to the backend, or if the next route serves the same URL without it. */
+  #protects({ open, closed, rule }: Opening, forwarded: ExampleRequest, pool: string): boolean {
+    const { entrance, request } = closed;
+    const arrivalsAt = (each: Entrance, example: ExampleRequest) =>
+      this.#entrances.arrivals(each, example, [request.host]);
+    const isHostRefused = arrivalsAt(entrance, { ...ANY_REQUEST, path: UNNAMED_PATH }).some((any) => !isAdmitted(any));
+    if (rule.refuses === true && isHostRefused) return false;
+    return !this.#entrances
+      .overlapping(entrance.listener, entrance.set)
+      .values()
+      .filter(({ route }) => poolsOf(route).includes(pool))
+      .flatMap((each) => arrivalsAt(each, forwarded))
+      .some((arrival) => isAsOpen(arrival, open));
+  }
+
+  /** Returns the routes that led to the application of `pool`, even if they did so through other backends of it. */
+  #previousEntrances(pool: string, exposed: readonly string[]): readonly Entrance[] {
+    const shared = new Set(exposed).intersection(new Set(this.#after.backendsOf(pool)));
+    const backends = shared.union(new Set(this.#before.backendsOf(pool)));
+    return this.#previous.getOrInsertComputed(JSON.stringify([pool, ...backends]), () => {
+      const users = poolsByBackend(this.#before, backends).values();
+      const all = [...entrancesByPool(this.#before, new Set([pool, ...users.flatMap((each) => each)])).values()].flat();
+      this.#entrances.stepsCount += all.length;
+      return all;
+    });
+  }
+
+  /** True if the same URL led to the application before, whatever its rules were, or if another one was as open. */
+  #wasAccepted(open: Arrival, forwarded: ExampleRequest, previous: readonly Entrance[]): boolean {
+    const { entrance, request } = open;
+    const hasOwnUrl = (old: Entrance): boolean =>
+      hasSameSocket(old.listener, entrance.listener) &&
+      this.#entrances.arrivals(old, forwarded, [request.host]).some((arrival) => arrival.request.path === request.path);
+    const wasOpen = (old: Entrance): boolean =>
+      reachesSamePort(old, entrance) &&
+      this.#entrances.arrivals(old, forwarded).some((arrival) => isAsOpen(arrival, open));
+    return previous.some((old) => hasOwnUrl(old) || wasOpen(old));
+  }
+}
+
+const hasSameOrigin = (a: Arrival, b: Arrival): boolean =>
+  a.entrance.listener === b.entrance.listener && a.request.host === b.request.host;
+
+const strong = (arrival: Arrival): Arrival => ({
+  ...arrival,
+  rules: arrival.rules.filter(({ label }) => !WEAK_RULES.has(label)),
+});
+
+function isAsOpen(arrival: Arrival, open: Arrival): boolean {
+  const result = compare(strong(open), [strong(arrival)], false);
+  return result !== null && !('rule' in result);
+}
