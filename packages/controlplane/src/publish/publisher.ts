@@ -49,6 +49,8 @@ export type Withheld = ReadonlyMap<string, ReadonlySet<string>>;
 export class Publisher {
   /** The backends that this node must not use, whatever their health. Set by `Feed.withhold`. */
   withheld: Withheld = new Map();
+  /** Those of `withheld` that only the nodes of another container engine can reach. They are not checked either. */
+  foreign: Withheld = new Map();
   /** Resolves to true when clients can reach the ports that the threads have reported, or to false after the timeout. */
   whenReachable: (timeoutMs: number) => Promise<boolean> = () => Promise.resolve(true);
   readonly #subscribers: PublisherEvents[];

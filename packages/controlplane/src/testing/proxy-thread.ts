@@ -37,6 +37,8 @@ export class TestProxyThread {
   readonly deltas: BackendDelta[] = [];
   readonly messages: ControlToProxy[] = [];
   overlay: readonly { readonly pool: string; readonly id: string }[] = [];
+  /** The backends that the node uses although the cluster has found them down. */
+  overlayUp: typeof this.overlay = [];
   draining = false;
   /** The pin table that this thread received last. */
   pins: SharedArrayBuffer | null = null;
@@ -75,7 +77,7 @@ export class TestProxyThread {
     else if (message.type === 'delta') {
       this.deltas.push(...message.backends);
       this.#active(message.index, message.revision);
-    } else if (message.type === 'overlay') this.overlay = message.down;
+    } else if (message.type === 'overlay') [this.overlay, this.overlayUp] = [message.down, message.up ?? []];
     else if (message.type === 'pins') this.pins = message.memory;
     else if (message.type === 'traces') this.traces = message.traces;
     else if (message.type === 'collect') this.send({ type: 'stats', id: message.id, stats: this.stats });

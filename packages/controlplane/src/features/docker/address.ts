@@ -2,7 +2,7 @@
 import { BlockList } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { formatHostPort, isIpv6 } from '@flotilla/shared';
-import type { ContainerSummary, PortBinding } from './engine.ts';
+import type { ContainerSummary, Network, PortBinding } from './engine.ts';
 import { ContainerError, type ContainerPort, type Labels, PROJECT_LABEL, quote } from './labels.ts';
 
 export interface Host {
@@ -12,6 +12,15 @@ export interface Host {
   readonly isOnLink: (ip: string) => boolean;
   /** The Compose container in which this node runs, if any. */
   readonly self?: ContainerSummary | undefined;
+  /** The networks of the engine by name, as far as they are known. */
+  readonly networks?: ReadonlyMap<string, Network>;
+}
+
+export interface ContainerAddress {
+  /** IP:PORT. */
+  readonly address: string;
+  /** True if only the engine's machine can reach the address. */
+  readonly isOnBridge: boolean;
 }
 
 /** Returns a test for whether a container has an address of this node's current interfaces. */
@@ -51,18 +60,34 @@ export function localSubnets(): Host['isOnLink'] {
 }
 
 /**
- * Returns IP:PORT, or throws a `ContainerError`. `owner` is the container whose network namespace is used: the container
+ * Returns the address, or throws a `ContainerError`. `owner` is the container whose network namespace is used: the container
  * itself, unless it has the network mode `container:ID`.
  */
-export function addressOf(container: ContainerSummary, owner: ContainerSummary, labels: Labels, host: Host): string {
+export function addressOf(
+  container: ContainerSummary,
+  owner: ContainerSummary,
+  labels: Labels,
+  host: Host,
+): ContainerAddress {
   const port = labels.port ?? onlyPort(container);
   if (owner.HostConfig?.NetworkMode === 'host') {
     if (host.address === null)
       throw new ContainerError('it uses the network of the host. Start the node with --docker-address');
-    return formatHostPort({ host: host.address, port: port.number });
+    return { address: formatHostPort({ host: host.address, port: port.number }), isOnBridge: false };
   }
-  if (host.address !== null && labels.networks.length === 0) return publishedAddress(owner, port, host.address);
-  return formatHostPort({ host: containerIp(owner, labels.networks, host), port: port.number });
+  if (host.address !== null && labels.networks.length === 0)
+    return { address: publishedAddress(owner, port, host.address), isOnBridge: false };
+  const { name, ip } = attachmentOf(owner, labels.networks, host);
+  const network = host.networks?.get(name);
+  // If the engine does not reveal its networks, only the label can show that one is shared.
+  const isOnBridge = network === undefined ? labels.networks.length === 0 : isPrivateBridge(network);
+  return { address: formatHostPort({ host: ip, port: port.number }), isOnBridge };
+}
+
+/** A bridge without address translation has a subnet of its own, to which other machines have a route. */
+function isPrivateBridge({ Driver, Options }: Network): boolean {
+  const option = (name: string): string | undefined => Options?.[`com.docker.network.bridge.${name}`];
+  return Driver === 'bridge' && option('enable_ip_masquerade') !== 'false' && option('gateway_mode_ipv4') !== 'routed';
 }
 
 function onlyPort({ Ports }: ContainerSummary): ContainerPort {
@@ -101,7 +126,7 @@ function reachableIp({ IP = '' }: PortBinding, hostAddress: string): string | nu
   return isSpecific && (!isLoopback(IP) || isLoopback(hostAddress)) ? IP : null;
 }
 
-function containerIp({ NetworkSettings }: ContainerSummary, wanted: readonly string[], host: Host): string {
+function attachmentOf({ NetworkSettings }: ContainerSummary, wanted: readonly string[], host: Host) {
   const attached = Object.entries(NetworkSettings?.Networks ?? {})
     .map(([name, network]) => ({ name, ip: network?.IPAddress || network?.GlobalIPv6Address || '' }))
     .filter(({ ip }) => ip !== '')
@@ -111,11 +136,11 @@ function containerIp({ NetworkSettings }: ContainerSummary, wanted: readonly str
 
   if (wanted[0] !== undefined) {
     const named = attached.find(({ name }) => wanted.includes(name));
-    if (named !== undefined) return named.ip;
+    if (named !== undefined) return named;
     throw new ContainerError(`it is not in the network ${quote(wanted[0])}. Set flotilla.network to one of ${names}`);
   }
   const shared = attached.length === 1 ? attached[0] : attached.find(({ ip }) => host.isOnLink(ip));
-  if (shared !== undefined) return shared.ip;
+  if (shared !== undefined) return shared;
   throw new ContainerError(`this node is in none of its networks. Set flotilla.network to one of ${names}`);
 }
 

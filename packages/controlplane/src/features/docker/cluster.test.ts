@@ -16,8 +16,9 @@ const SLOW = { timeout: 120_000 };
 const site = (number: number, pool: string, port: number, labels = {}) =>
   container(number, { pool, host: `${pool}.test`, port: `${port}`, health: 'none', ...labels }, LOOPBACK);
 
-async function startEngine(): Promise<EngineServer> {
+async function startEngine(driver = 'bridge'): Promise<EngineServer> {
   const engine = new EngineServer();
+  engine.driver = driver;
   await engine.start();
   onTestFinished(() => engine.dispose());
   return engine;
@@ -78,7 +79,7 @@ it('replaces the report of a dead node with those of the same engine, also witho
 });
 
 it('serves no stored address after a reboot until it is confirmed, and warns about a shared host', SLOW, async () => {
-  const [near, far] = [await startEngine(), await startEngine()];
+  const [near, far] = [await startEngine('overlay'), await startEngine('overlay')];
   near.containers = [site(1, 'shop', 81), site(2, 'admin', 82), site(3, 'blog', 83)];
   far.containers = [site(4, 'wiki', 84, { host: 'blog.test' })];
   const { cluster, n1, n2, n3 } = await startCluster({ n1: near, n2: near, n3: far });
@@ -111,7 +112,7 @@ it('keeps a container that no node watches only while it passes checks, and drai
   await once(other.listen(0, '127.0.0.1'), 'listening');
   onTestFinished(() => void other.close());
   const otherPort = (other.address() as AddressInfo).port;
-  const [near, far] = [await startEngine(), await startEngine()];
+  const [near, far] = [await startEngine('overlay'), await startEngine('overlay')];
   near.id = far.id = null;
   far.containers = [
     site(1, 'shop', port, { health: 'tcp' }),
@@ -148,6 +149,20 @@ it('keeps a container that no node watches only while it passes checks, and drai
   await serves(n1, 'wiki', otherPort);
   await far.start();
   await serves(n1, 'blog', 82);
+});
+
+it('serves a bridge address only on its own engine, although the other nodes outvote its check', SLOW, async () => {
+  const server = createServer((socket) => socket.destroy());
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => void server.close());
+  const { port } = server.address() as AddressInfo;
+  const [near, far] = [await startEngine(), await startEngine()];
+  const { n1, n3 } = await startCluster({ n1: near, n2: near, n3: far });
+  far.put(site(1, 'shop', port, { health: 'tcp' }), 'start');
+  await until(async () => expect(await read(n3, 'health')).toMatchObject([{ verdict: 'down' }]));
+  await until(() => expect(n3.thread.overlayUp).toHaveLength(1));
+  expect([n1, n3].map(({ thread }) => portsIn(thread.snapshot, 'shop'))).toEqual([[], [port]]);
+  await until(async () => expect((await n1.request('/v1/status')).text).toMatch(/pool shop.*--docker-address/));
 });
 
 it('lists an engine that restarts as planned, but one that needs an operator as a warning at once', SLOW, async () => {

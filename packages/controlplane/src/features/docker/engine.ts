@@ -1,4 +1,4 @@
-/** A client for the five requests of the Docker Engine API that the provider needs. All of them only read. */
+/** A client for the six requests of the Docker Engine API that the provider needs. All of them only read. */
 import type { Agent, IncomingMessage } from 'node:http';
 import { connect } from 'node:net';
 import { nodeHttp, openRequest, sendRequest } from '@flotilla/shared/runtime';
@@ -58,6 +58,13 @@ export interface EngineEvent {
   readonly timeNano: number;
 }
 
+/** An item of `GET /networks`. */
+export interface Network {
+  readonly Name: string;
+  readonly Driver: string;
+  readonly Options?: Readonly<Record<string, string>> | null;
+}
+
 interface EngineVersion {
   readonly ApiVersion?: string;
   readonly MinAPIVersion?: string;
@@ -99,6 +106,12 @@ export class Engine {
     } catch {
       return '';
     }
+  }
+
+  /** Returns null if the request fails, for example because a filtering proxy refuses it. */
+  async networks(signal: AbortSignal): Promise<Network[] | null> {
+    const networks = await this.#get<unknown>(`${this.#baseUrl}/networks`, signal).catch(() => null);
+    return Array.isArray(networks) ? (networks as Network[]) : null;
   }
 
   /** Lists containers, including stopped ones. */

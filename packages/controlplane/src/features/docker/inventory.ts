@@ -4,7 +4,7 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { hasLocalAddress } from './address.ts';
-import type { ContainerSummary, Engine, EngineEvent } from './engine.ts';
+import type { ContainerSummary, Engine, EngineEvent, Network } from './engine.ts';
 import { ENABLE_LABEL, PROJECT_LABEL } from './labels.ts';
 import { Stops } from './stops.ts';
 import { Wakeup } from './wakeup.ts';
@@ -32,6 +32,8 @@ export class Inventory {
   engineId = '';
   /** The Compose container in which this node runs, if any. It is looked up at most once in each period. */
   self: ContainerSummary | undefined;
+  /** By name. Empty if the engine does not reveal them. */
+  networks: ReadonlyMap<string, Network> = new Map();
   #isSelfDue = true;
   readonly #engine: Engine;
   readonly #onChange: () => void;
@@ -136,6 +138,7 @@ export class Inventory {
 
     const running = summaries.filter(({ State }) => State === 'running');
     const owners = await this.#listOwners(running, signal);
+    await this.#readNetworks([...running, ...owners.values()], signal);
     const unknown = running.map(({ Id }) => Id).filter((id) => !this.#stops.knowsRun(id) && !changed.has(id));
     await this.#inspect(unknown, signal);
     signal.throwIfAborted();
@@ -144,6 +147,15 @@ export class Inventory {
     this.#listed = listed;
     this.#owners = owners;
     this.#stops.retain((id) => listed.has(id) || this.#changed.has(id));
+  }
+
+  /** A network can be replaced only while it has no containers, so the list is read only for a new container or name. */
+  async #readNetworks(containers: readonly ContainerSummary[], signal: AbortSignal): Promise<void> {
+    const needsList = ({ Id, NetworkSettings }: ContainerSummary): boolean =>
+      Object.keys(NetworkSettings?.Networks ?? {}).some((name) => !this.networks.has(name) || !this.#listed?.has(Id));
+    if (!containers.some(needsList)) return;
+    const all = await this.#engine.networks(AbortSignal.any([signal, AbortSignal.timeout(INSPECTION_TIMEOUT_MS)]));
+    if (all !== null) this.networks = new Map(all.map((network) => [network.Name, network]));
   }
 
   async #listOwners(running: readonly ContainerSummary[], signal: AbortSignal): Promise<Map<string, ContainerSummary>> {

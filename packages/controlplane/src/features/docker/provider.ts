@@ -62,9 +62,9 @@ export class DockerProvider implements Provider {
 
   #currentUpdate(): Update | null {
     if (this.#error !== null) return this.#error;
-    const { containers, engineId, self } = this.#inventory;
+    const { containers, engineId, self, networks } = this.#inventory;
     if (containers === null) return null;
-    const host = { address: this.#options.hostAddress, isOnLink: localSubnets(), self };
+    const host = { address: this.#options.hostAddress, isOnLink: localSubnets(), self, networks };
     // Nodes of one engine report different endpoints if they have different host addresses.
     const origin = engineId === '' ? '' : hash('sha256', JSON.stringify([engineId, host.address]));
     return { type: 'complete', origin, ...this.#translator.translate(containers, host, performance.now()) };

@@ -1,4 +1,5 @@
 /** The translation of containers: labels, addresses, the order of routes, and pools without containers. */
+import { BRIDGE_TAG, machineId } from '../providers/index.ts';
 import { describe, expect, it } from 'vitest';
 import { LEVEL_OF } from '@flotilla/shared';
 import type { Resource } from '../providers/state/resources.ts';
@@ -176,7 +177,12 @@ describe('labels of containers', () => {
       container(3, {}, { Status: 'Up 1 second (health: starting)' }),
     ]);
     expect(resources[1]?.value).toEqual([
-      { address: '172.18.0.2:80', state: 'ready', weight: 5, tags: { container: 'renamed' } },
+      {
+        address: '172.18.0.2:80',
+        state: 'ready',
+        weight: 5,
+        tags: { container: 'renamed', [BRIDGE_TAG]: machineId() },
+      },
     ]);
   });
 });
@@ -257,4 +263,24 @@ describe('routes of containers', () => {
     expect(routesIn(resources)).toEqual(['web * /api next', 'web * /api app']);
     expect(translate(successor, { translator, nowMs: KEEP_EMPTY_MS })).toEqual(translate(successor));
   });
+});
+
+it.each<[string, boolean, Labels, { Driver: string; Options?: Labels } | null]>([
+  ['a bridge', true, {}, { Driver: 'bridge' }],
+  ['a bridge that the label names', true, { network: 'front' }, { Driver: 'bridge' }],
+  [
+    'a routed bridge',
+    false,
+    {},
+    { Driver: 'bridge', Options: { 'com.docker.network.bridge.enable_ip_masquerade': 'false' } },
+  ],
+  ['an overlay', false, {}, { Driver: 'overlay' }],
+  ['an unknown network', true, {}, null],
+  ['an unknown network that the label names', false, { network: 'front' }, null],
+])('limits an address on %s to its machine: %s', (_, expected, labels, network) => {
+  const summary = container(2, labels);
+  const known = new Map(network === null ? [] : [['front', { Name: 'front', ...network }]]);
+  const host = { address: null, isOnLink: () => false, networks: known };
+  const { resources } = new Translator().translate([{ summary, owner: summary, isStopping: false }], host, 0);
+  expect(JSON.stringify(resources).includes(BRIDGE_TAG)).toBe(expected);
 });

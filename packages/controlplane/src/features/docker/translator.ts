@@ -1,8 +1,8 @@
 /** Turns the containers of one engine into pools, endpoints and routes. */
 import { FEATURE_LEVEL, LEVEL_OF } from '@flotilla/shared';
-import { resourceName } from '../providers/index.ts';
+import { BRIDGE_TAG, machineId, resourceName } from '../providers/index.ts';
 import type { Endpoint, Problem, Resource } from '../providers/state/index.ts';
-import { addressOf, checkProject, type Host } from './address.ts';
+import { addressOf, checkProject, type ContainerAddress, type Host } from './address.ts';
 import type { ContainerSummary } from './engine.ts';
 import type { Container } from './inventory.ts';
 import { ContainerError, intendedRoutes, type LabelledRoute, type Labels, optsIn, parseLabels } from './labels.ts';
@@ -120,18 +120,20 @@ function addContainer(
   for (const route of labels.routes) service.routes.set(JSON.stringify(route), route);
   if (!isRunning(container)) return;
 
-  let address: string;
+  let found: ContainerAddress;
   try {
-    address = addressOf(summary, owner, labels, host);
+    found = addressOf(summary, owner, labels, host);
   } catch (error) {
     // The engine disconnects a container just before it lists it as stopped.
     if (isStopping) return;
     throw error;
   }
+  const { address, isOnBridge } = found;
   const isHealthy = !/\((unhealthy|health: starting|starting)\)/.test(summary.Status);
   if (!isHealthy || service.endpoints.get(address)?.state === 'ready') return;
   const state = isStopping ? 'terminating' : 'ready';
-  service.endpoints.set(address, { address, state, weight: labels.weight, tags: { container: name } });
+  const tags = { container: name, ...(isOnBridge && { [BRIDGE_TAG]: machineId() }) };
+  service.endpoints.set(address, { address, state, weight: labels.weight, tags });
 }
 
 /** Servers such as Django and Rails refuse a request that names their address instead of their site. */

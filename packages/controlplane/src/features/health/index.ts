@@ -12,6 +12,7 @@ import type { Feature, NodeServices } from '../../node/feature.ts';
 import { findingOf } from '../../node/finding.ts';
 import type { Member } from '../../node/member.ts';
 import { backendKey, type ReadonlyState } from '../../state-machine/index.ts';
+import { skippingForeign } from './bridge-addresses.ts';
 import { CheckPlan } from './check-plan.ts';
 import { failureFamily } from './failure-family.ts';
 import { OVERLAY_REST_MAX_MS, OVERLAY_REST_RATIO } from './limits.ts';
@@ -56,7 +57,10 @@ export function healthWith(node: NodeServices, runProbe: typeof probe): ReturnTy
   let secrets: Readonly<Record<string, string>> = {};
   const secret = (name: string): string | undefined => (Object.hasOwn(secrets, name) ? secrets[name] : undefined);
   const access = { socketDirs: settings.socketDirs, log };
-  const probeHere: typeof probe = (target, done) => runProbe(target, done, access);
+  const probeHere = skippingForeign(
+    (target, done) => runProbe(target, done, access),
+    () => publisher.foreign,
+  );
   let failedChecks: FailedChecks | undefined;
   const prober = new Prober({
     probe: probeHere,

@@ -13,6 +13,7 @@ import {
 } from '@flotilla/shared';
 import { backendKey, type PoolRow, type ReadonlyState } from '../../state-machine/index.ts';
 import { backendIds } from '../configuration/state/index.ts';
+import { hasForeignObservers } from './bridge-addresses.ts';
 import type { Prober } from './prober.ts';
 import { servedVerdict } from './state/backend-facts.ts';
 import { lostBackends } from './state/machines.ts';
@@ -144,7 +145,7 @@ function checkedVerdict(
   if (own !== undefined && result !== own) {
     const voters = observersOf(state, key);
     const isDecided = !isAlone && decide(health.observers, tally(state.observations.get(key) ?? [], voters)) !== null;
-    if (!isDecided) result = own;
+    if (!isDecided || hasForeignObservers(state, key)) result = own;
   }
   // Log time stands still without a quorum, so the cluster's hold-downs and ejections would never end.
   if (result !== 'up' || isAlone) return result;

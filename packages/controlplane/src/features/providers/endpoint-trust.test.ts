@@ -24,7 +24,7 @@ function startTrust() {
     opened: true,
     host: { nodeId: 'n1', state: log.state, status: () => ({ term: 2, quorum: true }) },
     tasks: { caughtUp: true },
-    options: { publisher: { withheld: new Map([['shop', new Set(['b1'])]]) } },
+    options: { publisher: { withheld: new Map([['shop', new Set(['b1'])]]), foreign: new Map() } },
     feed: { withhold },
   };
   return { trust: new EndpointTrust(member as unknown as Member), confirm, log, withhold };

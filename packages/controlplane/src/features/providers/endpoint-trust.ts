@@ -1,17 +1,20 @@
 /**
  * Keeps this node from using stored endpoints whose addresses may have a new owner. It needs no quorum. For a source
  * that this node reads, only its own latest listing counts. The endpoints of another source count once their node has
- * confirmed them in the current term, because those on disk may predate a reboot.
+ * confirmed them in the current term, because those on disk may predate a reboot. An address on a bridge counts only on
+ * its own engine.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { LEVEL_OF } from '@flotilla/shared';
 import type { Member } from '../../node/member.ts';
 import { backendKey, clusterLevel } from '../../state-machine/index.ts';
 import { discoveredId } from '../configuration/state/index.ts';
+import { BRIDGE_TAG, machineId } from './bridge-tag.ts';
 import { CONFIRMATION_WAIT_MS, FIRST_LISTING_WAIT_MS } from './limits.ts';
 import { endpointClaims, endpointsOf, hasOrigin, isCurrent, nodeReports } from './node-reports.ts';
 import type { Update } from './provider.ts';
 import { type ReportRow, sourceKey } from './state/reports.ts';
+import type { Endpoint } from './state/resources.ts';
 import type { Claim } from './state/tables.ts';
 
 interface OwnListing {
@@ -128,11 +131,19 @@ export class EndpointTrust {
   }
 
   warnings(): string[] {
-    const [first, ...others] = this.#member.options.publisher.withheld.keys();
-    if (first === undefined) return [];
-    const pools = `pool ${first}${others.length > 0 ? ` and ${others.length} more` : ''}`;
+    const { withheld, foreign } = this.#member.options.publisher;
+    const pools = poolsText([...withheld].flatMap(([pool, ids]) => (ids.size === foreign.get(pool)?.size ? [] : pool)));
+    if (pools === null) return [];
     return [
       `this node does not use some backends of ${pools}, because their addresses are not confirmed; see flotilla providers --local`,
+    ];
+  }
+
+  bridgeWarnings(): string[] {
+    const pools = poolsText([...this.#member.options.publisher.foreign.keys()]);
+    if (pools === null) return [];
+    return [
+      `this node cannot reach some containers of ${pools}, because they are on the bridge of another Docker engine; publish their ports, and start the nodes of that engine with --docker-address`,
     ];
   }
 
@@ -157,18 +168,36 @@ export class EndpointTrust {
   #publish(): void {
     const { state } = this.#member.host;
     this.#trusted = this.#trustedSources();
-    const withheld = new Map<string, Set<string>>();
+    const [withheld, foreign] = [new Map<string, Set<string>>(), new Map<string, Set<string>>()];
     for (const [pool, ids] of nodeReports(state).length === 0 ? [] : state.endpoints.entries()) {
       const claims = endpointClaims(state, pool);
       if (claims.every(({ node }) => node === undefined)) continue;
-      const [usable, doubtful] = [new Set<string | null>(), new Set<string | null>()];
+      const found = { usable: new Set(), doubtful: new Set(), foreign: new Set() };
       for (const claim of claims)
-        for (const { address } of endpointsOf(claim))
-          (this.#isUsable(claim, pool, address) ? usable : doubtful).add(discoveredId(address));
-      const unconfirmed = ids.filter((id) => doubtful.has(id) && !usable.has(id));
-      if (unconfirmed.length > 0) withheld.set(pool, new Set(unconfirmed));
+        for (const endpoint of endpointsOf(claim))
+          found[this.#statusOf(claim, pool, endpoint)].add(discoveredId(endpoint.address));
+      const unused = ids.filter((id) => !found.usable.has(id) && (found.doubtful.has(id) || found.foreign.has(id)));
+      const unreachable = unused.filter((id) => !found.doubtful.has(id));
+      if (unused.length > 0) withheld.set(pool, new Set(unused));
+      if (unreachable.length > 0) foreign.set(pool, new Set(unreachable));
     }
+    this.#member.options.publisher.foreign = foreign;
     this.#member.feed.withhold(withheld);
+  }
+
+  #statusOf(claim: Claim, pool: string, endpoint: Endpoint): 'usable' | 'doubtful' | 'foreign' {
+    if (this.#isOnOtherEngine(claim, pool, endpoint)) return 'foreign';
+    return this.#isUsable(claim, pool, endpoint.address) ? 'usable' : 'doubtful';
+  }
+
+  /** A machine can have several engines, which only a node that reads one of them can tell apart. */
+  #isOnOtherEngine(claim: Claim, pool: string, { address, tags }: Endpoint): boolean {
+    const machine = tags?.[BRIDGE_TAG];
+    const own = this.#listings.get(claim.provider);
+    if (machine === undefined || own?.pools.get(address)?.includes(pool) === true) return false;
+    const origin = this.#member.host.state.providerReports.get(sourceKey(claim))?.listing?.origin;
+    // The tag of the node's own engine is outdated after a reboot.
+    return origin && own?.origin ? origin !== own.origin : machine !== machineId();
   }
 
   #isUsable(claim: Claim, pool: string, address: string): boolean {
@@ -181,4 +210,9 @@ export class EndpointTrust {
     const hasOtherOwner = pools !== undefined && own?.isFailing === false;
     return !hasOtherOwner && this.#trusted.has(sourceKey(claim));
   }
+}
+
+function poolsText([first, ...others]: readonly string[]): string | null {
+  if (first === undefined) return null;
+  return `pool ${first}${others.length > 0 ? ` and ${others.length} more` : ''}`;
 }

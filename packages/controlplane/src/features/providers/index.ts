@@ -20,6 +20,7 @@ import { sourceKey } from './state/reports.ts';
 import type { Resource } from './state/resources.ts';
 import { providerFamilies, providerFindings, routeConflicts, sourceSubject, sourceText } from './views.ts';
 
+export { BRIDGE_TAG, machineId } from './bridge-tag.ts';
 export type { ProviderDefinition } from './definition.ts';
 export { resourceName } from './names.ts';
 export { ProviderRunner } from './provider-runner.ts';
@@ -90,6 +91,11 @@ export const providers: Feature = ({ api, links, log, publisher, settings, statu
           subject: `${settings.nodeId}/unconfirmed`,
           effect: 'That node sends their requests to the other backends.',
           graceMs: RESTART_GRACE_MS,
+        }),
+        ...findingOf(trust.bridgeWarnings(), {
+          code: 'provider-failing',
+          subject: `${settings.nodeId}/bridge`,
+          effect: 'That node responds with 503 if the pool has no other backends.',
         }),
       ],
       leaderTasks: [

@@ -17,6 +17,8 @@ export class EngineServer {
   component = 'Engine';
   /** If null, `/info` is refused, as by a filtering proxy. */
   id: string | null = this.#directory;
+  /** The driver of the network `front`. */
+  driver = 'bridge';
   stopSignal = '';
   /** Requests whose path matches get no response. */
   hanging: RegExp | null = null;
@@ -72,6 +74,7 @@ export class EngineServer {
     const [, minor, path = ''] = /^\/v1\.(\d+)(.*)$/.exec(pathname) ?? [];
     if (!(Number(minor) >= oldest && Number(minor) <= newest)) return send(400, { message: 'unsupported version' });
     if (path === '/info') return this.id === null ? send(403, {}) : send(200, { ID: this.id, Name: 'host' });
+    if (path === '/networks') return send(200, [{ Name: 'front', Driver: this.driver }]);
     if (path === '/events') return this.#stream(response, Number(searchParams.get('since') ?? Infinity));
     if (path === '/containers/json') {
       if (this.listing !== null) return void response.writeHead(this.listing.status).end(this.listing.body);
