@@ -41,10 +41,11 @@ const certificates = new Map<string, object>();
 for (const name of values.certificates ? [...names, ...namesOf('new', values.rounds)] : [])
   certificates.set(name, { name, ...(await authority.issue(name, [`${name}.test`])) });
 
+const rules = values.protected && { filters: [{ type: 'deny', when: { pathPrefix: '/admin' } }] };
 const appOf = (name: string, fields: object = {}) => ({
   ...{ app: name, hosts: [`${name}.test`], backends: ['127.0.0.1:9'], health: { protocol: 'none' } },
   ...(values.certificates ? { certificates: [certificates.get(name)] } : { certificate: 'shared' }),
-  ...(values.protected && { filters: [{ type: 'deny', when: { pathPrefix: '/admin' } }] }),
+  ...rules,
   ...{ httpPort, httpsPort, ...fields },
 });
 const withRoute = (round: number) => ({ routes: [{ rewrite: { host: `h${round}` } }] });
@@ -67,7 +68,7 @@ const PAIRS: Record<string, readonly [Step, Step]> = {
     (at) => timeMs('PUT apps/s62', appOf('s62', { backends: [`127.0.0.1:${10 + at}`] })),
   ],
   'add a route, or an app': [
-    (at) => timeMs(`PUT listeners/https/routes/r${at}.test`, { match: { host: `r${at}.test` }, pool: 's52' }),
+    (at) => timeMs(`PUT listeners/https/routes/r${at}.test`, { match: { host: `r${at}.test` }, pool: 's52', ...rules }),
     (at) => timeMs(`PUT apps/new${at}`, appOf(`new${at}`)),
   ],
   'delete it': [(at) => timeMs(`DELETE listeners/https/routes/r${at}.test`), (at) => timeMs(`DELETE apps/new${at}`)],

@@ -114,7 +114,12 @@ async function certificates(authority: TestAuthority) {
 type Addresses = Record<'app' | 'dead' | 'restarted' | 'dns' | 'receiver', string>;
 
 function documentOf({ app, dead, restarted, dns, receiver }: Addresses, uploaded: readonly { name: string }[]) {
-  const route = (name: string, fields: object = {}) => ({ match: { host: `${name}.test` }, pool: 'app', ...fields });
+  const route = (name: string, fields: object = {}) => ({
+    match: { host: `${name}.test` },
+    pool: 'app',
+    public: true,
+    ...fields,
+  });
   const login = (pool: string) => ({ filters: [{ type: 'forward-auth', pool, path: '/check' }] });
   const oidc = { type: 'oidc', issuer: `http://${dead}`, clientId: 'a', clientSecret: 'client', sessionSecret: 'key' };
   const routes = [

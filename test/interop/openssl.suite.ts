@@ -26,10 +26,11 @@ describe.skipIf(!has('openssl'))('openssl s_client', () => {
     };
     trusted = await certificate('alice', authority);
     untrusted = await certificate('mallory', otherAuthority);
+    const routes = [{ pool: 'app', public: true }];
     edge = await Edge.start({
       listeners: {
-        web: { protocol: 'https', tls: { certificates: ['one', 'two'] } },
-        modern: { protocol: 'https', tls: { certificates: ['one'], minVersion: '1.3' } },
+        web: { protocol: 'https', tls: { certificates: ['one', 'two'] }, routes },
+        modern: { protocol: 'https', tls: { certificates: ['one'], minVersion: '1.3' }, routes },
         mutual: { protocol: 'https', tls: { certificates: ['one'], clientCa: 'corp' } },
       },
       pools: { app: { ports: [origin.port] } },

@@ -1,8 +1,8 @@
-/** Checks against the router that a change gets a warning if it opens a backend under any name or port, and only then. */
+/** Checks against the router which changes get a warning or a refusal for opening a backend under any name or port. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { AnyConditions, AnyRoute } from '@flotilla/shared';
-import { accessView, changeWarnings } from '@flotilla/shared/runtime';
+import { accessView, changeWarnings, openedPaths } from '@flotilla/shared/runtime';
 import { rounds } from '@flotilla/shared/testing';
 import { configuredSnapshot } from '../testing/configured-proxy.ts';
 import { buildTable } from './build-table.ts';
@@ -171,4 +171,33 @@ test('warns if a change opens a path of a backend that was protected everywhere,
     { numRuns: rounds(600, 5_000), examples: RARE_CASES },
   );
   expect([...seen].toSorted()).toEqual(['allow list', 'basic-auth filter', 'name', 'pool', 'port', 'response 403']);
+});
+
+test('refuses a new name that gets around a login, and only with true examples', () => {
+  let refusedCount = 0;
+  fc.assert(
+    fc.property(anyListener(81), anyListener(82), anyEdit, (first, second, edit) => {
+      const addresses = { p: 'one:80', q: 'one:80', r: 'two:80' };
+      const before = { listeners: [first, second], addresses };
+      const after = edit(before);
+      const now = routerOf(after);
+      const empty = viewOf({ listeners: [], addresses });
+      expect([...openedPaths(viewOf(after), viewOf(after))]).toEqual([]);
+      const fresh = [...openedPaths(empty, viewOf(after))];
+      for (const { open, closed, rule } of [...openedPaths(viewOf(before), viewOf(after)), ...fresh]) {
+        const [is, other] = [open, closed].map(({ request, entrance }) => now({ ...request, ...entrance.listener }));
+        expect([is!.backend, is!.rules.includes(rule.label)]).toEqual([other!.backend, false]);
+        expect(other!.rules).toContain(rule.label);
+        refusedCount++;
+      }
+      const hasBypass = TARGETS.some((target) => {
+        const outcomes = ORIGINS.map((origin) => now({ ...target, ...origin })).filter(({ backend }) => backend);
+        const logins = outcomes.filter(({ rules }) => rules.join() === 'basic-auth filter');
+        return outcomes.some(({ backend, rules }) => rules.length === 0 && logins.some((it) => it.backend === backend));
+      });
+      expect(fresh.length > 0 || !hasBypass).toBe(true);
+    }),
+    { numRuns: rounds(300, 5_000) },
+  );
+  expect(refusedCount).toBeGreaterThan(0);
 });
