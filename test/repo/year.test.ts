@@ -22,7 +22,7 @@ test('the year uses each filter, or coverage.ts says why it does not', () => {
   const typesIn = (value: unknown, pattern: RegExp) =>
     new Set(Array.from(JSON.stringify(value).matchAll(pattern), ([, type]) => type!));
   const all = typesIn(ConfigSchema.properties.listeners.items.properties.filters, /"type":\{[^{}]*"const":"([\w-]+)"/g);
-  const around = { name: 'a', loginServer: '', nextServers: [], stagingDirectory: '', isPlain: false };
+  const around = { name: 'a', loginServer: '', nextServers: [], stagingDirectory: '', isPlain: false, isPublic: false };
   const files = STORIES.flatMap(({ apps }) => apps).map((features) => {
     const spec: Spec = { ...features, label: '', ca: 'default', backends: [] };
     return (appFile(spec, around) as { filters: unknown }).filters;

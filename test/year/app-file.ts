@@ -19,6 +19,8 @@ export interface Surroundings {
   readonly stagingDirectory: string;
   /** Whether the pool is not adaptive. */
   readonly isPlain: boolean;
+  /** Whether the app is on the servers of another one, whose login it does not have. */
+  readonly isPublic: boolean;
 }
 
 export const hostOf = (name: string): string => `${name}.${ZONE}`;
@@ -92,6 +94,7 @@ export function appFile(spec: Spec, around: Surroundings): object {
     ...(spec.certificate === 'none' && { plainHttp: true }),
     ...(spec.certificate === 'uploaded' && { certificate: name }),
     ...(spec.certificate === 'ordered' && spec.ca === 'staging' && { acme: { directory: around.stagingDirectory } }),
+    ...(around.isPublic && { public: true }),
     filters: filtersOf(spec, around),
     pools: [...(spec.login === 'forward' ? [login] : []), ...(around.nextServers.length > 0 ? [next] : [])],
   };

@@ -1,5 +1,5 @@
 /** The company's cluster, and the commands with which its people reach it. */
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Cluster, type ClusterNode } from '../harness/cluster.ts';
 import { flotillaProcess } from '../harness/process.ts';
@@ -76,6 +76,11 @@ export class Company {
     });
     for (const node of cluster.nodes) await company.admit(node);
     return company;
+  }
+
+  /** Whether apps have the field `public`, which release 0.9.0 lacks. */
+  get hasPublicApps(): boolean {
+    return !readFileSync(join(this.code, 'package.json'), 'utf8').includes('"version": "0.9.');
   }
 
   get isDisturbed(): boolean {

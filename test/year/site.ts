@@ -254,6 +254,7 @@ export class Site implements Person {
       nextServers: this.nextServers.map(({ address }) => address),
       stagingDirectory: this.company.services.acme.staging.directory,
       isPlain: this.#options.isPlain === true,
+      isPublic: this.#options.host !== undefined && this.company.hasPublicApps,
     });
   }
 

@@ -64,6 +64,8 @@ export async function appFile(world: World, app: string) {
   const hosts = HOSTS[app]!;
   return {
     ...{ ...poolOf(world, app), name: undefined, app, hosts, httpPort: ports.http, httpsPort: ports.https },
+    // The apps share their backends, but not their rules.
+    public: true,
     filters: pick([[], [DENY], [{ type: 'basic-auth', users: 'staff' }]]),
     certificates: [{ name: app, ...(await certificateFor(hosts)) }],
   };
@@ -87,7 +89,7 @@ function routeOf({ pick }: World) {
     ...pick([{ host: pick(SITES) }, { host: pick(SITES) }, {}]),
     ...pick([{}, { pathPrefix: '/admin' }]),
   };
-  return { match, ...pick([{ pool: 'shared' }, { respond: { status: 404 } }]) };
+  return { match, ...pick([{ pool: 'shared', public: true }, { respond: { status: 404 } }]) };
 }
 
 function listenerChange({ pick }: World) {
