@@ -129,7 +129,10 @@ it('fails on an outdated version of the app, but not after changes of other apps
 
 it('warns if an app loses its access rule, and shows only its own routes in a dry run', async () => {
   await succeed('POST /v1/apps', {
-    apps: [appOf('shop', { filters: [{ type: 'deny', when: { pathPrefix: '/admin' } }] }), appOf('blog')],
+    apps: [
+      appOf('shop', { filters: [{ type: 'deny', when: { pathPrefix: '/admin' } }] }),
+      appOf('blog', { backends: ['127.0.0.1:10'] }),
+    ],
   });
   const { warnings, diff } = await succeed('PUT /v1/apps/shop?dryRun=true', appOf('shop'));
   expect(warnings).toEqual([{ path: 'hosts', message: expect.stringContaining('deny') }]);
