@@ -9,4 +9,11 @@ export interface Difference {
   readonly because: string;
 }
 
-export const DIFFERENCES: readonly Difference[] = [];
+export const DIFFERENCES: readonly Difference[] = [
+  {
+    page: 'docs/autoscaling.md',
+    step: 'flotilla audit | grep n4',
+    instead: { output: '…n4: left…n4: drain within 20000 ms: leaving the cluster…is there: raft 127.0.0.1:7504…' },
+    because: 'A stopping node cut open requests after 4 s, unless its installation had set a longer time.',
+  },
+];
