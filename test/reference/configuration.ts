@@ -122,10 +122,17 @@ function fieldTable(object: Schema, fields: readonly Field[]): string {
   return table(['field', 'type', 'default', 'range', 'description'], rows);
 }
 
+/** For these fields, the schema has the default of the log, and not that of a user's file: see docs/versions.md. */
+const CHANGED_DEFAULTS: Readonly<Record<string, Schema>> = {
+  'pools[].health.expectStatus': { default: undefined },
+  'pools[].upstream.maxConnectionsScope': { default: 'cluster' },
+  'pools[].discover.removeAfterMs': { default: null },
+};
+
 /** Renders the section of an object, followed by the sections of the objects nested in it. */
 function sections(path: string, object: Schema, heading = headingOf(path)): string[] {
   const fields = Object.entries(object.properties ?? {}).map(([name, property]) => {
-    const schema = withoutNull(property);
+    const schema = { ...withoutNull(property), ...CHANGED_DEFAULTS[`${path}.${name}`] };
     const shared = sharedSection(name, schema);
     const nested = shared === null ? nestedObject(path === '' ? name : `${path}.${name}`, schema) : null;
     return { name, schema, nested, target: shared ?? nested?.path };

@@ -70,7 +70,7 @@ function configuration(backends: readonly Backend[], extraRoutes: number): objec
   ];
   const settings: Record<string, object> = {
     shop: { affinity: { type: 'header', name: 'x-user' } },
-    search: { upstream: { maxConnections: 2 } },
+    search: { upstream: { maxConnections: 2, maxConnectionsScope: 'node' } },
   };
   return {
     listeners: [

@@ -83,13 +83,15 @@ export function appFile(spec: Spec, around: Surroundings): object {
     ...(isPlain && { adaptive: false }),
   };
   const login = { name: `${name}-login`, health: { path: '/ready' }, backends: [around.loginServer] };
+  // The manual asks for this if DNS returns only some of the private addresses each time.
+  const delay = spec.discovery === 'some' && { removeAfterMs: '30s' };
   const next = { name: nextPoolOf(name), ...pool, backends: around.nextServers };
   return {
     app: name,
     hosts: [host, ...{ none: [], listed: [`anna.${host}`], wildcard: [`*.${host}`] }[spec.subdomains]],
     ...(spec.discovery === 'none'
       ? { backends: spec.backends }
-      : { discover: { name: serviceNameOf(name), port: SERVER_PORT } }),
+      : { discover: { name: serviceNameOf(name), port: SERVER_PORT, ...delay } }),
     ...pool,
     ...(spec.certificate === 'none' && { plainHttp: true }),
     ...(spec.certificate === 'uploaded' && { certificate: name }),

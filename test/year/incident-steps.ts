@@ -15,7 +15,7 @@ const ESCALATION_MS = 45_000;
 const ABANDONED_MS = 80_000;
 /** A fault may still be announced this long after its repair. */
 const LATE_MESSAGE_MS = 90_000;
-/** Without checks, a private address that DNS omits leaves the pool if it has refused a connection within this time. */
+/** An address that DNS omits leaves the pool if it has just refused a connection. Its sessions move within this time. */
 const STOPPED_MS = 30_000;
 const [CART_OUTAGE_MS, NIGHT_MS, LAST_CERTIFICATE_MS, DEAD_SERVER_MS] = [20_000, 60_000, 8_000, 12_000];
 const [SURGE_MS, SURGE_VISIT_EVERY_MS] = [60_000, 36];

@@ -8,7 +8,7 @@ import { Broken, type Site, succeeded } from './site.ts';
 
 /** A rollout that has harmed this many requests before its last step has had the evidence to stop. */
 const HARMED_MIN_COUNT = 4;
-/** A name may keep an address that it has dropped for this long: the default `removeAfterMs`, and the lookups around it. */
+/** A name may keep an address that it has dropped for this long: `removeAfterMs` for subsets, and the lookups around it. */
 const DISCOVERY_MS = 30_000 + 3_000 * DNS_TTL_SECONDS;
 const DRAIN_MS = 15_000;
 

@@ -104,10 +104,11 @@ async function applyFailingHealthCheck(): Promise<void> {
     return flotilla(['apply', '--yes', file, '--server', cluster.nodes[0]!.api]);
   };
   const warning = /warning: no backend of pool plain is up, so its requests get 503: b1: status 404\. .*health\.path/;
-  expect(await apply({})).toMatchObject({ code: 1, stderr: expect.stringMatching(warning) });
+  expect(await apply({ path: '/ready' })).toMatchObject({ code: 1, stderr: expect.stringMatching(warning) });
   await untilStatus(/warning: No backend of pool plain is up \(b1: status 404\).*health\.path/);
   expect((await flotilla(['problems', '--server', cluster.nodes[1]!.api])).code).toBe(1);
-  expect(await apply({ path: '/' })).toMatchObject({ code: 0, stderr: '' });
+  // The default check accepts the 404.
+  expect(await apply({})).toMatchObject({ code: 0, stderr: '' });
   await waitFor('no problems', async () => !/warning|critical/.test((await run('status')).stdout));
   expect((await get(cluster.nodes[0]!, '/')).status).toBe(200);
 }

@@ -19,7 +19,7 @@ compress: |
 
 concurrency-limit: |
   # Allow each client four requests at a time on each node.
-  filters: [{ type: concurrency-limit, name: downloads, requests: 4, scope: node }]
+  filters: [{ type: concurrency-limit, name: downloads, requests: 4 }]
 
 cors: |
   # Let the pages of one other site send requests with cookies.

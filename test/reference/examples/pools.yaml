@@ -49,7 +49,7 @@ pools[].retry: |
 
 pools[].upstream: |
   # All nodes together send a backend eight requests at a time. Others wait for up to 30 seconds.
-  upstream: { maxConnections: 8, maxConnectionsScope: cluster, queueTimeoutMs: 30s }
+  upstream: { maxConnections: 8, queueTimeoutMs: 30s }
 
 pools[].upstream.tls: |
   # Encrypt the traffic to backends whose certificates come from your own CA.

@@ -1,8 +1,8 @@
 /** Reads what the cluster has stored about a file, and applies the rule in `apply-rule.ts` to it. */
-import { type Config, FlotillaError, isSame, type RevisionSummary } from '@flotilla/shared';
+import { type Config, FEATURE_LEVEL, FlotillaError, isSame, type RevisionSummary } from '@flotilla/shared';
 import { type Owned, partsByKey, withoutBareListeners, withoutOwned } from '@flotilla/shared/apps';
 import { certificateDigest } from '@flotilla/shared/runtime';
-import { KEPT_SETTINGS } from '@flotilla/shared/schema';
+import { defaultsUpdater, documentWithCurrentDefaults, KEPT_SETTINGS } from '@flotilla/shared/schema';
 import type { ApiClient } from '../client/index.ts';
 import { HISTORY_MAX_COUNT } from '../limits.ts';
 import { decide, type Decision, type Situation } from './apply-rule.ts';
@@ -10,7 +10,7 @@ import type { ConfigSource } from './config-source.ts';
 import type { FileBase } from './file-base.ts';
 import { contentAt } from './git-history.ts';
 import type { Version } from './lineage.ts';
-import { KEY_PLACEHOLDER, normalize, toDocument } from './normalize.ts';
+import { hasSavedForm, KEY_PLACEHOLDER, normalize, toDocument } from './normalize.ts';
 import { readOwned } from './owned.ts';
 import { type Archive, isStored, possibleBases } from './possible-bases.ts';
 
@@ -71,7 +71,8 @@ export async function compareWithCluster(
   const known = { revision, since: origin.revision, base, input: version?.id };
   const isBaseCertain = suspects.length === 0 && (base ?? version?.id) !== undefined;
   const replacing = { ...known, isBaseCertain, decision: { action: 'replace', isMerged: false } } as const;
-  const file = normalize(request.document);
+  const level = await defaultsLevel(client, request.document);
+  const file = normalize(documentWithCurrentDefaults(request.document, level));
   const described = file && partsByKey(file);
   const readApps = () => readOwned(client, Math.min(saved.revision, origin.revision));
   const isUnchanged = items.length === 0 && suspects.length === 0 && (own === undefined || own === start);
@@ -86,14 +87,19 @@ export async function compareWithCluster(
   if (file === null || current === null)
     return { ...known, decision: { action: 'refuse', refusal: 'lost', paths: [] } };
   const archive = archiveOf(client, { ...request, history, file, current });
-  const bases = await possibleBases(archive, file, fileBase);
-  const apps = uneditedApps(await readApps(), file, bases.base);
-  const part = (config: Config): Config => withoutOwned(config, apps);
+  const updaterFor = (base: Config | null) => defaultsUpdater(request.document, base, level);
+  const bases = await possibleBases(archive, file, fileBase, updaterFor);
+  const update = updaterFor(bases.base);
+  const apps = uneditedApps(await readApps(), file, update(bases.base));
+  const part = (config: Config): Config => withoutOwned(update(config), apps);
+  // A user who deletes a field to get its current default has edited the file, so it is no backup.
+  const hasDeletions = !isSame(update(bases.base), bases.base) && !hasSavedForm(request.document);
   const versions = {
     ...bases,
+    wasApplied: bases.wasApplied || hasDeletions,
     base: bases.base && part(bases.base),
     alternatives: bases.alternatives.map(({ base: other, doubt }) => ({ base: other && part(other), doubt })),
-    file: part(file),
+    file: withoutOwned(file, apps),
     live: part(withAddedSecrets(comparable(current, file, request.isExact), bases.base, file)),
   };
   const decision = decide({ ...request, versions });
@@ -110,6 +116,13 @@ export async function compareWithCluster(
     document: toDocument(value),
     others: { items, before: versions.base, after: versions.live, hasSecretValues, conflicts },
   };
+}
+
+/** Returns the level whose defaults the cluster gives the document. The cluster is asked only if the level matters. */
+async function defaultsLevel(client: ApiClient, document: object): Promise<number> {
+  if (isSame(documentWithCurrentDefaults(document, FEATURE_LEVEL), document)) return FEATURE_LEVEL;
+  const { items } = await client.get('GET /v1/members');
+  return Math.min(...items.map(({ featureLevel }) => featureLevel));
 }
 
 /** A file may have copies of apps, because earlier versions saved them. Those count only if its author has edited them. */

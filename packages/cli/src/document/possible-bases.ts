@@ -21,10 +21,12 @@ export const isStored = (history: readonly Origin[], origin: Origin): boolean =>
 const replay = (from: Config | null, to: Config | null, target: Config | null): Config | null =>
   from && to && target && merge(from, target, to).value;
 
+/** `updaterFor` returns the function that removes the differences from `file` that only a changed default causes. */
 export async function possibleBases(
   archive: Archive,
   file: Config,
   { saved, commit, own, start, suspects }: Lineage & Pick<FileFacts, 'saved' | 'commit'>,
+  updaterFor: (base: Config) => (config: Config) => Config = () => (config) => config,
 ): Promise<Bases> {
   const savedAt = async (origin: Origin) =>
     isStored(archive.history, origin) ? archive.configAt(origin.revision) : null;
@@ -33,9 +35,10 @@ export async function possibleBases(
   const alternatives: { base: Config | null; doubt: Doubt }[] = [];
   const isCommitted = commit !== null;
   if (base === null) return { base, alternatives, isCommitted, wasApplied: own !== undefined };
+  const update = updaterFor(base);
   for (const { version, relation } of suspects) {
     const content = await archive.contentOf(version);
-    if (relation === 'copy' && content !== null && isIndependent(file, content, base)) continue;
+    if (relation === 'copy' && content !== null && isIndependent(file, update(content), update(base))) continue;
     for (const other of [content, ...(await rolledBack(archive, version, content))])
       alternatives.push({ base: other, doubt: 'lineage' });
   }
@@ -45,7 +48,8 @@ export async function possibleBases(
       alternatives.push({ base: replay(await savedAt(own.file.saved), base, first), doubt: 'saved-again' });
     for (const other of await rolledBack(archive, own, base)) alternatives.push({ base: other, doubt: 'rollback' });
   }
-  const wasApplied = own !== undefined || alternatives.some((alternative) => isSame(alternative.base, file));
+  const wasApplied =
+    own !== undefined || alternatives.some(({ base: other }) => other !== null && isSame(update(other), file));
   return { base, alternatives, isCommitted, wasApplied };
 }
 

@@ -47,9 +47,13 @@ function reasonOf({ verdict, state = 'enabled', reason, observers }: Health): st
   return observers.find(({ ok }) => !ok)?.detail ?? reason;
 }
 
-/** Suggests changing the health check if it fails with an unexpected status. Most web servers have no `/ready` path. */
+const LISTED_STATUSES_MAX_COUNT = 4;
+
+/** Suggests changing the health check if it fails with an unexpected status. */
 function adviceOf({ name, health }: PoolConfig, backends: readonly Health[]): string {
   const isWrongStatus = (reason: string): boolean => reason.startsWith('status ') && !isRejection(reason);
   if (health.protocol !== 'http' || !backends.map(reasonOf).some(isWrongStatus)) return '';
-  return `. Health checks expect ${health.expectStatus.join(' or ')} from ${health.method} ${health.path}; change that with health.path or health.expectStatus of ${name}`;
+  const { expectStatus } = health;
+  const expected = expectStatus.length > LISTED_STATUSES_MAX_COUNT ? 'another status' : expectStatus.join(' or ');
+  return `. Health checks expect ${expected} from ${health.method} ${health.path}; change that with health.path or health.expectStatus of ${name}`;
 }

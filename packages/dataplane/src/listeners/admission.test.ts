@@ -27,17 +27,14 @@ test('limits the connections of a client per node, including those from before a
 
   await configure({});
   expect(await admittedOf(3)).toBe(3);
-  await configure({ maxConnectionsPerClient: 5, maxConnectionsPerClientScope: 'node' });
+  await configure({ maxConnectionsPerClient: 5 });
   expect(await admittedOf(40)).toBe(2);
 
   // Under an old supervisor, each new control thread provides new memory.
   const memory = allocateClientCounts(2);
   for (const thread of threads.threads) thread.send({ type: 'client-counts', memory });
-  await configure({ maxConnectionsPerClient: 6, maxConnectionsPerClientScope: 'node' });
+  await configure({ maxConnectionsPerClient: 6, maxConnectionsPerClientScope: 'thread' });
   expect(await admittedOf(40)).toBe(1);
   open.pop()?.destroy();
   await waitFor('a free slot', dial);
-
-  await configure({ maxConnectionsPerClient: 6 });
-  await waitFor('each thread to admit the full limit', async () => (await admittedOf(20)) === 0 && open.length === 12);
 });

@@ -48,8 +48,11 @@ export class Admission {
    * limit, because one may be set while they are open.
    */
   enterClient(spec: ListenerSpec, client: string): boolean {
-    const { name, maxConnectionsPerClient, maxConnectionsPerClientScope } = spec;
-    return this.#clients.enter(keyOf(name, client), maxConnectionsPerClient || Infinity, maxConnectionsPerClientScope);
+    const { name, maxConnectionsPerClient } = spec;
+    const key = keyOf(name, client);
+    if (maxConnectionsPerClient > 0) return this.#clients.enter(key, maxConnectionsPerClient);
+    this.#clients.add(key);
+    return true;
   }
 
   leaveClient(listener: string, client: string): void {

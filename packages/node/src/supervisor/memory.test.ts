@@ -22,7 +22,7 @@ it('subtracts the counts of a dead thread and keeps those of other threads', () 
 it('releases what the clients of a dead thread had open', () => {
   const memory = allocateMemory(2);
   const [alive, dead] = [new ClientCounts(0, memory.clientCounts), new ClientCounts(1, memory.clientCounts)];
-  expect([alive, dead, alive].map((counts) => counts.enter('a', 2, 'node'))).toEqual([true, true, false]);
+  expect([alive, dead, alive].map((counts) => counts.enter('a', 2))).toEqual([true, true, false]);
   forgetThread(memory, 1);
-  expect([alive, alive].map((counts) => counts.enter('a', 2, 'node'))).toEqual([true, false]);
+  expect([alive, alive].map((counts) => counts.enter('a', 2))).toEqual([true, false]);
 });

@@ -1,6 +1,6 @@
 /** The inverse of `expandApp`: reads a running site as an app. Applying that app changes no response. */
 import { accessFilters, admitsRequests, isProtected } from '../route-order/index.ts';
-import { PoolSchema, RouteSchema } from '../schema/index.ts';
+import { NEWEST_LEVEL, PoolSchema, RouteSchema, withPreviousDefaults } from '../schema/index.ts';
 import { omitDefaults } from '../traversal.ts';
 import { covers } from './certificates.ts';
 import { type Document, freeName, type Listener, namesOf, type Pool, type Route } from './document.ts';
@@ -135,11 +135,12 @@ function shortPool(pool: Pool): Pool {
   };
   const { protocol = 'http', path = '/', host = null, expectStatus = [] } = pool.health ?? {};
   const { tls } = pool.upstream ?? {};
-  return {
+  const explicit = {
     ...short,
     ...(protocol === 'http' && { health: { ...short.health, path, host, expectStatus } }),
     ...(tls && {
       upstream: { ...short.upstream, tls: { ...short.upstream?.tls, serverName: tls.serverName ?? null } },
     }),
   };
+  return withPreviousDefaults(explicit, NEWEST_LEVEL);
 }

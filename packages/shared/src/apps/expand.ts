@@ -1,5 +1,5 @@
 /** Expands an app into listeners, routes, pools and certificates. The result depends only on the arguments. */
-import { actionsOf } from '../schema/index.ts';
+import { actionsOf, ALIVE_STATUSES } from '../schema/index.ts';
 import { backendId } from '../short-forms/index.ts';
 import type { Filter, Listener, Pool, Route } from './document.ts';
 import { canonicalHost, hostOf, isAddress, isConditional, isExactName } from './hosts.ts';
@@ -18,8 +18,6 @@ export interface ExpandOptions {
   readonly hasCheckHeaders?: boolean;
 }
 
-/** Statuses with which a working server responds to `GET /` if it has no such page, or wants a login, a name or TLS. */
-const ALIVE_STATUSES = [200, 204, 301, 302, 303, 307, 308, 400, 401, 403, 404, 405, 406, 410, 421, 426, 429];
 const READY_STATUSES = [200, 204];
 /** Filters of these types share their counters with all filters of the same name. */
 const LIMIT_TYPES = new Set(['rate-limit', 'concurrency-limit']);

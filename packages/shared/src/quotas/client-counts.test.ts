@@ -7,7 +7,7 @@ import { allocateClientCounts, clearClientCounts, ClientCounts } from './client-
 
 it('admits exactly up to the limit while limits change, threads crash and the memory is replaced', () => {
   const step = fc.record({
-    action: fc.constantFrom(...(['node', 'node', 'node', 'thread', 'leave', 'leave', 'crash', 'move'] as const)),
+    action: fc.constantFrom(...(['enter', 'enter', 'enter', 'add', 'leave', 'leave', 'crash', 'move'] as const)),
     id: fc.nat(2),
     key: fc.constantFrom('a', 'b', 'c'),
     limit: fc.integer({ min: 1, max: 4 }),
@@ -27,10 +27,13 @@ it('admits exactly up to the limit while limits change, threads crash and the me
         } else if (action === 'move') {
           memory = allocateClientCounts(3, limit);
           for (const thread of threads) thread.counts.moveTo(memory);
+        } else if (action === 'add') {
+          counts.add(key);
+          held.push(key);
         } else {
-          const counted = action === 'node' ? threads.flatMap((thread) => thread.held) : held;
+          const counted = threads.flatMap((thread) => thread.held);
           const hasRoom = counted.filter((other) => other === key).length < limit;
-          if (counts.enter(key, limit, action) !== hasRoom) return false;
+          if (counts.enter(key, limit) !== hasRoom) return false;
           if (hasRoom) held.push(key);
           else if (!held.includes(key)) refusedForOthers++;
         }
@@ -44,11 +47,11 @@ it('admits exactly up to the limit while limits change, threads crash and the me
 it('limits a client per thread while the table is full, and per node once it has room', () => {
   const memory = allocateClientCounts(2, 1);
   const [full, other] = [new ClientCounts(0, memory), new ClientCounts(1, memory)];
-  for (let at = 0; at < 16; at++) full.enter(`client ${at}`, 1, 'node');
-  expect([full, full, other].map((counts) => counts.enter('late', 1, 'node'))).toEqual([true, false, true]);
-  expect(other.enter('client 15', 1, 'node')).toBe(false);
+  for (let at = 0; at < 16; at++) full.enter(`client ${at}`, 1);
+  expect([full, full, other].map((counts) => counts.enter('late', 1))).toEqual([true, false, true]);
+  expect(other.enter('client 15', 1)).toBe(false);
   full.leave('client 0');
-  expect([full, other].map((counts) => counts.enter('late', 3, 'node'))).toEqual([true, false]);
+  expect([full, other].map((counts) => counts.enter('late', 3))).toEqual([true, false]);
 });
 
 it('gives the only slot of each client to exactly one of two racing threads', async () => {
@@ -60,7 +63,7 @@ it('gives the only slot of each client to exactly one of two racing threads', as
       Atomics.add(next, 0, 1);
       for (let at; (at = Atomics.load(next, 0)) < admitted.length; ) {
         if (at < 0) continue;
-        if (counts.enter('client ' + at, 1, 'node')) Atomics.add(admitted, at, 1);
+        if (counts.enter('client ' + at, 1)) Atomics.add(admitted, at, 1);
         Atomics.compareExchange(next, 0, at, at + 1);
       }
     });`;

@@ -1,5 +1,5 @@
 /**
- * Counts what each client has open, on one proxy thread and on the whole node.
+ * Counts what each client has open on the whole node.
  *
  * A thread has its counts in a map, and copies them to its own hash table in shared memory. The node's count is the sum
  * over all tables. No table has two writers, so a thread that dies holds no lock, and clearing its table releases
@@ -75,18 +75,25 @@ export class ClientCounts {
   }
 
   /** Counts one more for `key`, unless that would exceed the limit. If true, call {@link leave} later. */
-  enter(key: string, limit: number, scope: 'thread' | 'node' = 'thread'): boolean {
+  enter(key: string, limit: number): boolean {
     const entry = this.#entries.get(key) ?? this.#newEntry(key);
-    while (this.#total(entry, scope) < limit) {
+    while (this.#total(entry) < limit) {
       // Each thread writes before it reads again, so two cannot both take the last slot. If both withdraw, they retry.
       this.#add(entry, 1);
-      if (this.#total(entry, scope) <= limit) {
+      if (this.#total(entry) <= limit) {
         if (entry.count === 1) this.#entries.set(key, entry);
         return true;
       }
       this.#add(entry, -1);
     }
     return false;
+  }
+
+  /** Counts one more for `key` without a limit, which needs no count of another thread. Call {@link leave} later. */
+  add(key: string): void {
+    const entry = this.#entries.get(key) ?? this.#newEntry(key);
+    this.#add(entry, 1);
+    if (entry.count === 1) this.#entries.set(key, entry);
   }
 
   leave(key: string): void {
@@ -123,9 +130,9 @@ export class ClientCounts {
     return NO_CELL;
   }
 
-  #total(entry: Entry, scope: 'thread' | 'node'): number {
+  #total(entry: Entry): number {
     let total = entry.count;
-    if (scope === 'node') for (const table of this.#others) total += countIn(table, entry);
+    for (const table of this.#others) total += countIn(table, entry);
     return total;
   }
 }

@@ -29,8 +29,10 @@ export * from './listeners/addresses.ts';
 export * from './language/merge-patch.ts';
 export { closestName } from './language/message-helpers.ts';
 export { findMistakes, valueMistakes } from './mistakes/index.ts';
+export * from './pools/changed-defaults.ts';
 export * from './pools/pool.ts';
-export type { HealthStep } from './pools/health.ts';
+export { HTTP_USE, useOfPools } from './pools/pool-use.ts';
+export { ALIVE_STATUSES, type HealthStep } from './pools/health.ts';
 export {
   absolute,
   ancestry,

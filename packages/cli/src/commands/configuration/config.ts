@@ -87,6 +87,12 @@ export function checkNames(names: readonly string[]): void {
   throw new CliError(EXIT.usage, `"${invalid}" is not a valid name: use up to 63 lowercase letters, digits and dashes`);
 }
 
+/** Omits the fields of a configuration that `apply` would fill in with the same values. */
+async function shorten(config: unknown): Promise<unknown> {
+  const { ConfigSchema, documentWithPreviousDefaults, NEWEST_LEVEL } = await import('@flotilla/shared/schema');
+  return documentWithPreviousDefaults(omitDefaults(ConfigSchema, config), NEWEST_LEVEL);
+}
+
 export function getCommand(): Command {
   return apiCommand('get', 'Show the configuration or part of it')
     .argument('<kind>', 'config, apps, listeners, routes, pools, backends, certificates or secrets')
@@ -108,12 +114,7 @@ export function getCommand(): Command {
       if ((options.omitDefaults ?? options.withApps) === true && !isFullConfig)
         throw new CliError(EXIT.usage, '--omit-defaults and --with-apps are for `get config` only');
       const render = async (value: unknown): Promise<string> =>
-        renderValue(
-          format === 'table' ? 'yaml' : format,
-          options.omitDefaults === true
-            ? omitDefaults((await import('@flotilla/shared/schema')).ConfigSchema, value)
-            : value,
-        );
+        renderValue(format === 'table' ? 'yaml' : format, options.omitDefaults === true ? await shorten(value) : value);
       if (options.revision !== undefined) {
         if (!isFullConfig) throw new CliError(EXIT.usage, '--revision is for `get config` only');
         const previous = await client.get('GET /v1/config/history/:revision', {

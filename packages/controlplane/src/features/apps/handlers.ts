@@ -5,7 +5,13 @@ import { validateConfig } from '@flotilla/shared/schema';
 import { mayConfigure } from '../../api/exchange.ts';
 import { slicer } from '../../node/slicer.ts';
 import { type Sealing, sealDraft } from '../../secrets/seal-draft.ts';
-import { canonicalConfig, findContentErrors, keepCurrentValues, refuseDoubts } from '../configuration/index.ts';
+import {
+  canonicalConfig,
+  findContentErrors,
+  keepCurrentValues,
+  refuseDoubts,
+  withDefaults,
+} from '../configuration/index.ts';
 import { isUnchangedFor, outdatedCopies } from './cluster-file/cluster-file.ts';
 import { joinPath, within } from './input/file-paths.ts';
 import { maintenanceFilter, type MaintenancePage } from './resources/maintenance.ts';
@@ -72,7 +78,7 @@ export async function postApps(exchange: Exchange): Promise<AppResult> {
     exchange,
     apps.map((value, at) => [`apps[${at}]`, value]),
   );
-  const given = config && inConfigPaths(() => canonicalConfig(config) as object);
+  const given = config && inConfigPaths(() => withDefaults(context.host().state, canonicalConfig(config) as object));
   return submitApps(exchange, {
     usesDefaultGuard: true,
     isUnchanged: (state, revision) => given !== undefined && isUnchangedFor(state, given, revision),

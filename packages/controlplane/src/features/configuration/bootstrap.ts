@@ -8,6 +8,7 @@ import type { ClusterHost } from '../../host/cluster-host.ts';
 import type { Sealing } from '../../secrets/seal-draft.ts';
 import { admit } from './admission.ts';
 import { canonicalConfig } from './canonical.ts';
+import { withDefaults } from './current-defaults.ts';
 import { checkLoginDecisions } from './login-decisions.ts';
 
 const AFFINITY_KEY_BYTES = 32;
@@ -19,7 +20,8 @@ export function bootstrapTask(host: ClusterHost, seedConfig: unknown, sealing: S
       await host.proposeOwn({ type: 'cluster.init', affinityKey: randomBytes(AFFINITY_KEY_BYTES).toString('hex') });
     if (host.revision > 0 || seedConfig === null || seedConfig === undefined || isSeedRefused) return;
     try {
-      const draft = { type: 'config.replace', document: canonicalConfig(seedConfig), ifMatch: 0 } as const;
+      const document = withDefaults(host.state, canonicalConfig(seedConfig));
+      const draft = { type: 'config.replace', document, ifMatch: 0 } as const;
       checkLoginDecisions(host.state, draft);
       // Plug-ins, ports and BGP nodes are not checked, because the other members may not have started yet.
       await host.proposeOwn((await admit(host, sealing, draft, true)).draft);

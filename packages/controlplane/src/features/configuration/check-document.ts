@@ -11,7 +11,14 @@ import {
   type SecretConfig,
 } from '@flotilla/shared';
 import { checkCertificates, documentWarnings } from '@flotilla/shared/runtime';
-import { addedLogins, findDnsErrors, findMistakes, NEWEST_LEVEL, validateConfig } from '@flotilla/shared/schema';
+import {
+  addedLogins,
+  documentWithCurrentDefaults,
+  findDnsErrors,
+  findMistakes,
+  NEWEST_LEVEL,
+  validateConfig,
+} from '@flotilla/shared/schema';
 import { parseYaml } from '@flotilla/shared/yaml';
 import { ALL_KEPT, canonicalConfig, KEPT_PLACEHOLDER } from './canonical.ts';
 import { isSealed } from '../../secrets/keyring.ts';
@@ -33,7 +40,8 @@ const TYPICAL_NODE_ID = 'n1';
  * an HTTPS listener needs no certificate of its own.
  */
 export function checkDocument(source: string | object, mayHaveApps = false): DocumentCheck {
-  const document = canonicalConfig(typeof source === 'string' ? parse(source) : source);
+  const given = canonicalConfig(typeof source === 'string' ? parse(source) : source);
+  const document = documentWithCurrentDefaults(given, NEWEST_LEVEL);
   const strict = validateConfig(document, ALL_KEPT);
   const isOfApps = ({ message }: ErrorDetail): boolean => mayHaveApps && message === 'needs at least one certificate';
   const { ofApps = [], others = [] } = Object.groupBy(strict.ok ? [] : strict.errors, (error) =>
@@ -67,7 +75,7 @@ export function checkDocument(source: string | object, mayHaveApps = false): Doc
       ...ofApps.map(({ path }) => ({ path, message: 'whether an app has a certificate for this listener' })),
       ...certificates.flatMap((certificate, at) => skippedKeyCheck(certificate, `certificates[${at}].keyPem`)),
       ...secrets.flatMap(skippedSecretCheck),
-      ...newerFields(document),
+      ...newerFields(given),
     ],
   };
 }

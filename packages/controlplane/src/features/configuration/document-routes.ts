@@ -1,6 +1,13 @@
 /** Routes for the whole configuration: get, replace, schema, applied files, history and rollback. */
 import { FlotillaError, LEVEL_OF, type RevisionSummary } from '@flotilla/shared';
-import { closed, ConfigSchema, DOCUMENT_MAX_BYTES, oneOf, schemaAt } from '@flotilla/shared/schema';
+import {
+  closed,
+  ConfigSchema,
+  DOCUMENT_MAX_BYTES,
+  documentWithPreviousDefaults,
+  oneOf,
+  schemaAt,
+} from '@flotilla/shared/schema';
 import { editorSchema, omitDefaults } from '@flotilla/shared/yaml';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import Type from 'typebox';
@@ -9,7 +16,7 @@ import { filterRows, JOURNAL_PARAMETERS, type JournalQuery } from '../../api/jou
 import { etag } from '../../api/revision.ts';
 import { routeGroup } from '../../api/route.ts';
 import { toYaml } from '../../api/yaml.ts';
-import { clusterLevel, type HistoryRow } from '../../state-machine/index.ts';
+import { clusterLevel, type HistoryRow, type ReadonlyState } from '../../state-machine/index.ts';
 import { type DocumentContext, replace, type Replacement, rollBack, type Rollback } from './document-writes.ts';
 import { withGuardParameters } from './guard-query.ts';
 import { KEEP_PARAMETERS } from './keep.ts';
@@ -75,7 +82,8 @@ export function configRoutes(app: FastifyInstance, context: DocumentContext): vo
       void reply.header('etag', etag(host.revision)).header('vary', 'accept');
       const document = redactConfig(readConfig(host.state, clusterLevel(host.state)));
       const isShort = (request.query as { omitDefaults?: boolean }).omitDefaults === true;
-      return sendDocument(request, reply, isShort ? (omitDefaults(ConfigSchema, document) as object) : document);
+      const shown = isShort ? (omitDefaults(ConfigSchema, document) as object) : document;
+      return sendDocument(request, reply, asFile(host.state, shown));
     },
   });
   routes.read('GET /v1/config/owned', {
@@ -121,7 +129,7 @@ export function configRoutes(app: FastifyInstance, context: DocumentContext): vo
         isSupported: clusterLevel(state) >= LEVEL_OF.storedInputs,
         storesBranches: clusterLevel(state) >= LEVEL_OF.inputBranches,
         inputs: rows.map(([, { id, file, result, isEqual, isUndone }]) => ({ id, file, result, isEqual, isUndone })),
-        ...(wanted !== undefined && { config: unpackInput(storedInput(state, wanted)) }),
+        ...(wanted !== undefined && { config: asFile(state, unpackInput(storedInput(state, wanted))) }),
       };
     },
   });
@@ -133,6 +141,9 @@ export function configRoutes(app: FastifyInstance, context: DocumentContext): vo
     handle: (request, reply) => rollBack({ context, request, reply }, request.body as Rollback),
   });
 }
+
+/** A client may send a document back, and it must then mean what it means in the log. */
+const asFile = <T>(state: ReadonlyState, document: T): T => documentWithPreviousDefaults(document, clusterLevel(state));
 
 const schemaTexts = new Map<number, string>();
 
@@ -164,7 +175,11 @@ function historyRoutes(app: FastifyInstance, context: ConfigContext): void {
         });
       void reply.header('etag', etag(revision));
       const diff = diffOfRevision(host.state, revision) ?? null;
-      return { ...(row === undefined ? { revision } : historyItem(row)), diff, config: redactConfig(config) };
+      return {
+        ...(row === undefined ? { revision } : historyItem(row)),
+        diff,
+        config: asFile(host.state, redactConfig(config)),
+      };
     },
   });
 }

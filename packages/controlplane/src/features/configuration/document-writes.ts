@@ -20,6 +20,7 @@ import { hasLargeBody } from '../../api/long-work.ts';
 import type { Draft } from '../../host/cluster-host.ts';
 import { clusterLevel } from '../../state-machine/index.ts';
 import { canonicalConfig } from './canonical.ts';
+import { withDefaults } from './current-defaults.ts';
 import { withLocatedDetails } from './examine.ts';
 import { disputedValues, intentOf, intentSince, withoutDoubt } from './intent.ts';
 import { type AppKeeper, keptValuesIn } from './keep.ts';
@@ -152,9 +153,13 @@ export async function replace(exchange: Exchange, body: Replacement): Promise<Wr
   if (body.document === undefined || body.document === null)
     throw new FlotillaError('BAD_REQUEST', 'the body must be a configuration');
   const own = canonicalConfig(body.document);
-  const given = body.merged ? canonicalConfig(body.merged) : own;
-  const attempt = async () =>
-    replaceOnce(exchange, { ...body, document: own, merged: given }, await context.loadAppKeeper());
+  const given = body.merged ? canonicalConfig(body.merged) : undefined;
+  const attempt = async () => {
+    const keeper = await context.loadAppKeeper();
+    const { state } = context.host();
+    const document = withDefaults(state, own);
+    return replaceOnce(exchange, { ...body, document, merged: given ? withDefaults(state, given) : document }, keeper);
+  };
   // These compare the document with the stored configuration, which must therefore be current.
   const compares = (request.query as ReplaceParameters).keep !== undefined || hasLargeBody(request);
   return compares || (await context.loadAppKeeper()) ? untilCurrent(exchange, attempt) : attempt();

@@ -9,6 +9,7 @@ import type { ConfigContext } from './submit.ts';
 export type { Intention } from './app-gate.ts';
 export { ALL_KEPT, canonicalConfig, invalidInput } from './canonical.ts';
 export { findContentErrors } from './content-checks.ts';
+export { defaultsLevel, withDefaults } from './current-defaults.ts';
 export { DNS_USER, itemUsers } from './item-users.ts';
 export { refuseDoubts } from './document-writes.ts';
 export { examineDelta, examineDocument, type Examined, withPaths } from './examine.ts';

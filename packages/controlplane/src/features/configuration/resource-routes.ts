@@ -32,11 +32,13 @@ import type { ClusterHost, Draft } from '../../host/cluster-host.ts';
 import { clusterLevel, type ReadonlyState } from '../../state-machine/index.ts';
 import { confirmState } from './backend-state.ts';
 import { canonicalResource } from './canonical.ts';
+import { defaultsLevel } from './current-defaults.ts';
 import { type GuardParameters, hasGuardParameters, withGuardParameters } from './guard-query.ts';
 import { servedItems, withoutProvided } from './served-items.ts';
 import type { ResourceRef } from './state/commands.ts';
 import { backendIds } from './state/found-backends.ts';
 import { KINDS } from './state/kinds.ts';
+import { poolWithDefaults } from './state/pool-defaults.ts';
 import { readBackend, servedNames } from './state/reads.ts';
 import { nameOf, resourceVersion, VERSION_PATTERN } from './state/resource-version.ts';
 import { ambiguousKey, ROUTE_KEY_MAX_CHARS, routesWithKey } from './state/route-keys.ts';
@@ -155,7 +157,7 @@ function itemRoutes(app: FastifyInstance, context: ConfigContext, route: Resourc
     summary: `Create or replace a ${kind}; with \`If-None-Match: *\`, only create`,
     body: validatedLater(route.schema),
     handle: (request, reply) =>
-      changeWithBody(context, route, { request, reply }, (ref, value) => ({ type: 'resource.put', ...ref, value })),
+      changeWithBody(context, route, { request, reply }, (ref, body) => putDraft(context.host().state, ref, body)),
   });
   routes.add(`PATCH ${path}`, {
     role: kind === 'backend' ? 'operator' : 'admin',
@@ -254,6 +256,11 @@ function ifAbsent(host: ClusterHost, ref: ResourceRef, exists: () => boolean): o
   if (clusterLevel(host.state) >= LEVEL_OF.ifAbsent) return { ifAbsent: true };
   if (exists()) throw new FlotillaError('ALREADY_EXISTS', `${nameOf(ref)} already exists`);
   return { ifMatch: host.revision };
+}
+
+function putDraft(state: ReadonlyState, ref: ResourceRef, body: Body): Draft {
+  const value = ref.kind === 'pool' ? poolWithDefaults(state, ref.name, body, defaultsLevel(state)) : body;
+  return { type: 'resource.put', ...ref, value };
 }
 
 /**

@@ -1,5 +1,6 @@
 /** Builds the API views of listeners, pools, certificates and secrets, including those of providers. */
 import { isObject, KIND_OF, type ListName } from '@flotilla/shared';
+import { withPreviousDefaults } from '@flotilla/shared/schema';
 import { clusterLevel, type ReadonlyState } from '../../state-machine/index.ts';
 import { ownerOf } from './state/kinds.ts';
 import { mergeRoutes, readProvidedRoutes } from './state/merged-routes.ts';
@@ -8,9 +9,11 @@ import { readServedItem, redactItem } from './state/reads.ts';
 /** Skips unknown names. The routes of a listener have the positions that `explain` and the logs report. */
 export function servedItems(state: ReadonlyState, list: ListName, names: readonly string[]) {
   const provided = readProvidedRoutes(state, list === 'listeners' ? names : []);
+  const level = clusterLevel(state);
   return names.flatMap((name) => {
-    const stored = readServedItem(state, list, name, clusterLevel(state));
-    if (stored === undefined) return [];
+    const found = readServedItem(state, list, name, level);
+    if (found === undefined) return [];
+    const stored = list === 'pools' ? withPreviousDefaults(found, level) : found;
     const routes = (provided.get(name) ?? []).map(({ route, owner }) => ({ ...route, owner }));
     const item = 'routes' in stored ? { ...stored, routes: mergeRoutes(stored.routes, routes) } : redactItem(stored);
     const owner = ownerOf(state, { kind: KIND_OF[list], name });

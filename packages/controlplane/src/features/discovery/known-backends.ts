@@ -1,6 +1,7 @@
 /**
  * Merges successive DNS answers into a stable set of backends. An address is added as soon as an answer lists it. One
- * that is omitted stays until it fails, or until its delay has passed and the listed ones serve. Does no I/O.
+ * that is omitted leaves at once if it is private and the pool sets no delay. Any other stays until it fails, or until its
+ * delay has passed and the listed ones serve. Does no I/O.
  */
 import { type DiscoverConfig, REMOVE_AFTER_DEFAULT_MS } from '@flotilla/shared/schema';
 import { ABSENCE_GRACE_MAX_MS, ABSENCE_GRACE_RATIO, CUT_ANSWER_MIN_COUNT, TTL_MARGIN_MS } from './limits.ts';
@@ -14,8 +15,8 @@ interface Known {
   readonly targets: readonly string[] | null;
   /** When the address first went missing, if the last answer lacked it. */
   missingSinceMs?: number;
-  /** How it has failed since an answer last listed it. `down` is the verdict of the cluster's checks. */
-  readonly failures: Set<'refused' | 'check' | 'down'>;
+  /** Whether it has refused a connection or failed a check since an answer last listed it. */
+  hasFailed: boolean;
   /** When it last refused a connection although it was up. A cache lists it for a while after that. */
   stoppedMs: number;
 }
@@ -53,23 +54,23 @@ export class KnownBackends {
   /** Call it without delay, or a server that has recovered meanwhile counts as one that has just stopped. */
   noteRefused(address: string, nowMs: number): void {
     const known = this.#known.get(address);
-    known?.failures.add('refused');
-    if (known !== undefined && this.#isUp(address)) known.stoppedMs = nowMs;
+    if (known === undefined) return;
+    known.hasFailed = true;
+    if (this.#isUp(address)) known.stoppedMs = nowMs;
   }
 
-  noteFailedCheck(address: string, isDown: boolean): void {
-    this.#known.get(address)?.failures.add(isDown ? 'down' : 'check');
+  noteFailedCheck(address: string): void {
+    const known = this.#known.get(address);
+    if (known !== undefined) known.hasFailed = true;
   }
 
-  /** Takes a failed lookup. The private address of a server that has stopped may have a new owner, so it waits for an answer. */
-  dropStopped(): void {
-    for (const [address, { failures }] of this.#known)
-      if (failures.has('refused') && failures.has('down') && isReusable(address)) this.#known.delete(address);
-  }
-
-  /** Takes an answer that the name has no addresses. A registry that has lost its data gives it too, so it may not be certain. */
-  dropUnlisted(isCertain: boolean): void {
-    for (const [address, { failures }] of this.#known) if (isCertain || failures.size > 0) this.#known.delete(address);
+  /**
+   * Takes an answer that the name has no addresses. A registry that has lost its data gives it too, so it may not be
+   * certain. Addresses that have a delay then stay while they work.
+   */
+  dropUnlisted(isCertain: boolean, removeAfterMs: DiscoverConfig['removeAfterMs']): void {
+    for (const [address, { hasFailed }] of this.#known)
+      if (isCertain || hasFailed || leavesAtOnce(address, removeAfterMs)) this.#known.delete(address);
   }
 
   /** Applies an answer. Returns the resulting backends, and the number of addresses ignored because of `maxBackends`. */
@@ -152,12 +153,13 @@ export class KnownBackends {
     this.#returnedMs = nowMs;
   }
 
-  #removeMissing(nowMs: number, removeAfterMs: number): void {
+  #removeMissing(nowMs: number, removeAfterMs: DiscoverConfig['removeAfterMs']): void {
     const hasStopped = ({ stoppedMs }: Known): boolean => nowMs - stoppedMs < REMOVE_AFTER_DEFAULT_MS;
     const listed = [...this.#known.values()].filter((known) => !isMissing(known));
     const serving = listed.filter((known) => this.#isUp(known.item.address) && !hasStopped(known));
-    // Stored configurations have the default too, so only another value is taken as the operator's word.
-    const isDefault = removeAfterMs === REMOVE_AFTER_DEFAULT_MS;
+    const delayMs = removeAfterMs ?? REMOVE_AFTER_DEFAULT_MS;
+    // Pools that were stored before feature level 12 name the default delay, so only another one is the operator's choice.
+    const isDefault = delayMs === REMOVE_AFTER_DEFAULT_MS;
     // With all of them required, one dead record would keep every removed server in use.
     const isReplaced = !isDefault || 2 * serving.length >= listed.length;
     const subsetDelayMs = Math.min(this.absenceMs * ABSENCE_GRACE_RATIO, ABSENCE_GRACE_MAX_MS);
@@ -165,12 +167,10 @@ export class KnownBackends {
     for (const [address, known] of this.#known) {
       if (known.missingSinceMs === undefined) continue;
       const missingMs = nowMs - known.missingSinceMs;
-      const isDelayed = !isDefault || !this.#isSteady || this.absenceMs > 0 || !isReusable(address);
-      const isDue = missingMs >= Math.max(removeAfterMs, subsetDelayMs);
+      const isDue = missingMs >= Math.max(delayMs, subsetDelayMs);
       // After a failure, whatever passes the next check may be another service, and a return is no sign of subsets.
-      const hasFailed = known.failures.size > 0 || (hasStopped(known) && isReusable(address));
-      if (removeAfterMs === 0 || hasFailed) this.#known.delete(address);
-      else if (isReplaced && (isDue || !isDelayed)) {
+      if (delayMs === 0 || known.hasFailed || leavesAtOnce(address, removeAfterMs)) this.#known.delete(address);
+      else if (isReplaced && isDue) {
         this.#known.delete(address);
         this.#removed.set(address, known);
       } else if (isDue) this.overdueCount++;
@@ -180,8 +180,12 @@ export class KnownBackends {
 
 const isMissing = ({ missingSinceMs }: Known): boolean => missingSinceMs !== undefined;
 
+/** Another service may get a private address, so it has no delay unless the pool sets one. */
+const leavesAtOnce = (address: string, removeAfterMs: DiscoverConfig['removeAfterMs']): boolean =>
+  removeAfterMs === null && isReusable(address);
+
 function newKnown<T extends Known['targets']>(item: DiscoveredItem, targets: T): Known & { targets: T } {
-  return { item, targets, failures: new Set(), stoppedMs: -Infinity };
+  return { item, targets, hasFailed: false, stoppedMs: -Infinity };
 }
 
 function mayComeFrom({ item: { address }, targets }: Known, { name, port, family }: Unresolved): boolean {

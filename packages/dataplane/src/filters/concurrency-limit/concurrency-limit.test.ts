@@ -31,24 +31,24 @@ test.each(PROTOCOLS)('counts the %s requests of a client on all routes until the
   expect((await slow).status).toBe(200);
 });
 
-test.each([
-  [{ scope: 'node' }, 429],
-  [{}, 200],
-] as const)('with %o, responds with %d while the client is at its limit on another thread', async (scope, status) => {
-  const held: ServerResponse[] = [];
-  const app = await startApp(({ url }, response) => void (url === '/slow' ? held.push(response) : response.end()));
-  const filters = [{ type: 'concurrency-limit', name: 'shop', requests: 1, ...scope } as const];
-  const memory = allocateClientCounts(2);
-  const start = (threadId: number) =>
-    startConfiguredProxy(
-      { routes: [{ pool: 'app', filters }] },
-      { pools: { app: app.port }, context: { clientCounts: new ClientCounts(threadId, memory) } },
-    );
-  const [first, second] = [await start(0), await start(1)];
-  const slow = send(first.port, '/slow');
-  await waitFor('the first request', () => held.length === 1);
-  expect((await send(second.port, '/')).status).toBe(status);
-  held[0]?.end();
-  await slow;
-  await waitFor('a free slot', async () => (await send(second.port, '/')).status === 200);
-});
+test.each([{}, { scope: 'thread' }] as const)(
+  'with %o, refuses a client at its limit on another thread',
+  async (scope) => {
+    const held: ServerResponse[] = [];
+    const app = await startApp(({ url }, response) => void (url === '/slow' ? held.push(response) : response.end()));
+    const filters = [{ type: 'concurrency-limit', name: 'shop', requests: 1, ...scope } as const];
+    const memory = allocateClientCounts(2);
+    const start = (threadId: number) =>
+      startConfiguredProxy(
+        { routes: [{ pool: 'app', filters }] },
+        { pools: { app: app.port }, context: { clientCounts: new ClientCounts(threadId, memory) } },
+      );
+    const [first, second] = [await start(0), await start(1)];
+    const slow = send(first.port, '/slow');
+    await waitFor('the first request', () => held.length === 1);
+    expect((await send(second.port, '/')).status).toBe(429);
+    held[0]?.end();
+    await slow;
+    await waitFor('a free slot', async () => (await send(second.port, '/')).status === 200);
+  },
+);

@@ -9,7 +9,7 @@ export const concurrencyLimit: BuiltInFilter<'concurrency-limit', { key: string 
   return {
     onRequest({ clientIp }, state) {
       const key = `filter ${config.name} ${clientIp}`;
-      if (!counts.enter(key, config.requests, config.scope)) return LIMITED;
+      if (!counts.enter(key, config.requests)) return LIMITED;
       state.key = key;
       return undefined;
     },

@@ -9,15 +9,9 @@ const schema = filterSchema('concurrency-limit', 'Limits the requests that one c
   requests: Type.Integer({
     minimum: 1,
     maximum: 1_000_000,
-    description: 'The number of requests in progress within `scope`. Further ones get 429.',
+    description: 'The number of requests in progress on each node. Further ones get 429.',
   }),
-  scope: sparse(
-    8,
-    oneOf(
-      ['thread', 'node'],
-      'With `node`, the limit is exact for each node. With `thread`, or if it is not set, each proxy thread allows that many requests.',
-    ),
-  ),
+  scope: sparse(8, oneOf(['thread', 'node'], 'Has no effect: with either value, the limit holds for each node.')),
 });
 
 export const concurrencyLimit = defineFilter({ schema: Object.assign(schema, { [SINCE]: 7 }) as typeof schema });

@@ -197,16 +197,13 @@ export const ListenerSchema = closed(
         minimum: 0,
         maximum: 1_000_000,
         description:
-          'The maximum number of connections per client address (per /64 for IPv6), within `maxConnectionsPerClientScope`. 0 means no limit.',
+          'The maximum number of connections per client address (per /64 for IPv6) on each node. 0 means no limit.',
       }),
       0,
     ),
     maxConnectionsPerClientScope: sparse(
       8,
-      oneOf(
-        ['thread', 'node'],
-        'With `node`, `maxConnectionsPerClient` is exact for each node. With `thread`, or if it is not set, each proxy thread allows that many.',
-      ),
+      oneOf(['thread', 'node'], 'Has no effect: with either value, `maxConnectionsPerClient` holds for each node.'),
     ),
     maxConnectionAgeMs: withDefault(
       durationMs(

@@ -4,7 +4,7 @@
  */
 import Type from 'typebox';
 import { isHostName, isIpv4, isIpv6, parseAddress } from '../../net/index.ts';
-import { closed, type CompleteStatic, oneOf, orNull, sparse, withDefault } from '../language/build.ts';
+import { closed, type CompleteStatic, oneOf, orNull, sparse, widened, withDefault } from '../language/build.ts';
 import type { ErrorCollector } from '../language/check.ts';
 import { DISCOVERED_MAX_COUNT, DNS_SERVERS_MAX_COUNT } from '../limits.ts';
 import { durationMs, portNumber } from '../language/fields.ts';
@@ -18,6 +18,10 @@ const SERVER_MAX_CHARS = 64;
 export const DISCOVERED_DEFAULT_COUNT = 100;
 
 const refreshMs = (description: string) => durationMs(REFRESH_MIN_MS, description);
+const removeAfterMs = durationMs(
+  0,
+  'How long a backend stays once its address is missing. If it is not set, a private address leaves at once, and a public one after 30 s. A delay of 30 s also waits until half of the listed addresses are up. With 0, after a refused connection or a failed check, and for the containers of a Docker network, one answer is enough. If a server returns only some of the addresses each time, a delay grows to as much as half an hour.',
+);
 
 export const DiscoverSchema = closed(
   {
@@ -62,10 +66,8 @@ export const DiscoverSchema = closed(
       60_000,
     ),
     removeAfterMs: withDefault(
-      durationMs(
-        0,
-        'A backend is removed once its address has been missing for this long. With 0, after a refused connection or a failed check, and for the containers of a Docker network, one answer is enough. The default also waits until half of the listed addresses are up, and then removes a private address at once if the name has had steady answers. If a server returns only some of the addresses each time, removals are delayed by up to half an hour.',
-      ),
+      widened(12, Type.Union([removeAfterMs, Type.Null()]), removeAfterMs),
+      // The default of a user's file is null: see `changed-defaults.ts`.
       REMOVE_AFTER_DEFAULT_MS,
     ),
     maxBackends: withDefault(
@@ -80,7 +82,7 @@ export const DiscoverSchema = closed(
       5,
       Type.Boolean({
         description:
-          'Lets the pool scale to zero: if the name does not exist or has no addresses, its backends are removed as `removeAfterMs` describes. By default, this is an error and the backends stay.',
+          'Lets the pool scale to zero: if the name does not exist or has no addresses, its backends are removed as `removeAfterMs` describes. By default, this is an error, and the backends that have a delay stay while they work.',
       }),
     ),
   },

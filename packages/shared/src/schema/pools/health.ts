@@ -6,6 +6,9 @@ import { HEADER_EDITS_MAX_COUNT, HEADER_VALUE_MAX_CHARS } from '../limits.ts';
 
 const STEPS_MAX_COUNT = 32;
 
+/** Statuses with which a working server responds if it has no such page, or wants a login, a name or TLS. */
+export const ALIVE_STATUSES = [200, 204, 301, 302, 303, 307, 308, 400, 401, 403, 404, 405, 406, 410, 421, 426, 429];
+
 const StepSchema = closed(
   {
     send: sparse(5, text('Text to send. `\\r`, `\\n`, `\\t`, `\\\\` and `\\xHH` are escape sequences.')),

@@ -68,7 +68,7 @@ export const HealthSchema = closed(
     protocol: withDefault(
       oneOf(
         ['http', 'tcp', 'grpc', 'none', 'redis', 'postgresql', 'mysql', 'smtp'],
-        'The type of health check. `none` disables active health checks. `smtp` expects the greeting 220 and a successful EHLO or HELO, so raise `timeoutMs` for a server that delays its greeting, as postscreen does. It uses implicit TLS with `tlsOptions`, and never STARTTLS.',
+        'The type of health check. Unless a field of HTTP checks is set, the default is `tcp` for a pool without HTTP listeners that a `tcp` or `tls` listener uses, and `none` for one that only `udp` listeners use, or `tcp` if it has `port`. `none` disables active health checks. `smtp` expects the greeting 220 and a successful EHLO or HELO, so raise `timeoutMs` for a server that delays its greeting, as postscreen does. It uses implicit TLS with `tlsOptions`, and never STARTTLS.',
         { redis: 5, postgresql: 5, mysql: 5, smtp: 5 },
       ),
       'http',
@@ -92,7 +92,8 @@ export const HealthSchema = closed(
       Type.Array(Type.Integer({ minimum: 100, maximum: 599 }), {
         minItems: 1,
         maxItems: 100,
-        description: 'The HTTP status codes that count as healthy.',
+        description:
+          'The HTTP status codes that count as healthy. If `path` is set, the default is 200. Otherwise it is those of pages, redirects, and responses such as 401 and 404.',
       }),
       [200],
     ),
@@ -151,7 +152,7 @@ export const HealthSchema = closed(
     ),
     ...HEALTH_CONTENT_FIELDS,
   },
-  'How nodes probe the backends, to keep traffic from those that fail. By default, they request `/ready`.',
+  'How nodes probe the backends, to keep traffic from those that fail. By default, they request `/ready`, or open a connection if the pool serves only TCP.',
 );
 
 export const PoolSchema = closed(

@@ -77,7 +77,7 @@ export const UpstreamSchema = closed(
       5,
       oneOf(
         ['node', 'cluster'],
-        'Whether `maxConnections` applies to each `node`, which is the default, or to the whole `cluster`. With `cluster`, a node that would borrow more than about ten connections per second uses any backend of the same priority, zone and weight instead. If the limit is below the number of nodes, some have no share, and cannot use the backend while they are cut off.',
+        'Whether `maxConnections` applies to the whole `cluster`, which is the default, or to each `node`, which is the default for a pool of the kernel engine. With `cluster`, a node that would borrow more than about ten connections per second uses any backend of the same priority, zone and weight instead. If the limit is below the number of nodes, some have no share: they borrow a connection, which they cannot do while they are cut off.',
       ),
     ),
     maxPending: withDefault(

@@ -1,8 +1,18 @@
 /** Decides what one app is to be after it is applied, deleted, or put into maintenance. */
 import { isDeepStrictEqual } from 'node:util';
 import { type ErrorDetail, isSame, type StoredListener } from '@flotilla/shared';
-import { type App, DEFAULT_PORTS, expandApp, namesOf, type Placement, publishedHttpsPort } from '@flotilla/shared/apps';
+import {
+  type App,
+  DEFAULT_PORTS,
+  expandApp,
+  namesOf,
+  type Placement,
+  type Pool,
+  publishedHttpsPort,
+} from '@flotilla/shared/apps';
+import { HTTP_USE, withCurrentDefaults, withDefaultsOf } from '@flotilla/shared/schema';
 import type { ReadonlyState } from '../../../state-machine/index.ts';
+import { defaultsLevel } from '../../configuration/index.ts';
 import type { StoredRoute } from '../../configuration/state/index.ts';
 import { type Batch, refuseConflicts } from './batch.ts';
 import { currentListeners, refuseUnpublished, withHttpPort } from './default-ports.ts';
@@ -141,7 +151,18 @@ function expand(
     ...(redirectPort !== undefined && { redirectPort }),
   };
   const resources = expandApp(app, placement, choices);
-  return { ...resources, pools: resources.pools.map((pool) => withKnownIds(batch, pool, applied)), ...choices };
+  const restored = row?.versions.find(
+    (version) => restores !== undefined && [version.revision, version.restores].includes(restores),
+  );
+  const pools = resources.pools.map((pool) => withKnownIds(batch, withDefaults(batch, pool, restored), applied));
+  return { ...resources, pools, ...choices };
+}
+
+/** A file gets the current defaults, and a rollback those that its version had. */
+function withDefaults({ state }: Batch, pool: Pool, restored: VersionContent | undefined): Pool {
+  if (restored === undefined) return withCurrentDefaults(pool, { level: defaultsLevel(state), use: () => HTTP_USE });
+  const stored = expansionOf(restored).pools.find(({ name }) => name === pool.name);
+  return withDefaultsOf(pool, stored);
 }
 
 function changesMaintenance(before: App | undefined, after: App): boolean {

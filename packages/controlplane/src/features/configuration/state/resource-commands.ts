@@ -27,6 +27,7 @@ import {
   validateRelations,
   validateSettings,
   webhookErrors,
+  withPreviousDefaults,
 } from '@flotilla/shared/schema';
 import { callHooks } from '../../../state/feature.ts';
 import { backendKey, type ReadonlyState } from '../../../state/state.ts';
@@ -37,6 +38,7 @@ import { isUnused, validateInIsolation } from './item-relations.ts';
 import { isListKnownAt, KINDS, rowsOf } from './kinds.ts';
 import { providedRoutesPosition } from './merged-routes.ts';
 import { invalid, type Planned, refused, type ResourceCommand } from './plan-result.ts';
+import { poolWithDefaults } from './pool-defaults.ts';
 import { DEFAULT_SETTINGS, readBackend, readConfig, readItem, readSettings } from './reads.ts';
 import { nameOf } from './resource-version.ts';
 import { ambiguousKey, keyOfRoute, routesWithKey } from './route-keys.ts';
@@ -85,7 +87,11 @@ function planNamed(
   const present = readItem(state, list, name, level);
   if (command.type === 'resource.patch' && present === undefined) return refused('NOT_FOUND', `there is no ${target}`);
   if (alreadyExists(command, present)) return refused('ALREADY_EXISTS', `${target} already exists`);
-  const value = requestedValue(command, present, 'name');
+  // Only the state machine sees the result of a patch, so it adds the defaults that the proposer adds to other writes.
+  const value =
+    kind === 'pool' && command.type === 'resource.patch' && level >= LEVEL_OF.poolDefaults
+      ? poolWithDefaults(state, name, requestedValue(command, withPreviousDefaults(present, level), 'name'), level)
+      : requestedValue(command, present, 'name');
   const ofRoutes = kind === 'listener' ? planChangedRoutes(state, name, value, level) : null;
   if (ofRoutes !== null) return ofRoutes;
   const validated = KINDS[list].validate(value, level, state);
