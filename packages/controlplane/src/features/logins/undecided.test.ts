@@ -153,6 +153,7 @@ it('accepts such a filter until all members are upgraded, and reports that the n
   const log = previousRelease();
   log.announce('n2', LEVEL_OF.loginDecisions);
   log.apply(app(EDITED));
+  expect(() => log.apply(app(DECIDED))).toThrow('needs a higher feature level');
   expect(undecidedLogins(log.state)[0]?.summary).toContain('once the upgrade is finished');
   log.announce('n1', LEVEL_OF.loginDecisions);
   expect(() => log.apply(app(OPEN))).toThrow('must state whom it admits');

@@ -1,7 +1,9 @@
 /** Decides which of the listeners, pools and certificates that apps no longer need are removed. Nothing in use is. */
-import { type ErrorDetail, isSame, LEVEL_OF, type StoredListener } from '@flotilla/shared';
+import { type ErrorDetail, FlotillaError, isSame, LEVEL_OF, type StoredListener } from '@flotilla/shared';
 import { type App, namesOf } from '@flotilla/shared/apps';
+import { FEATURE_LEVEL } from '../../../limits.ts';
 import { clusterLevel, type ReadonlyState } from '../../../state-machine/index.ts';
+import { heldHint } from '../../../state/held-version.ts';
 import { type Delta, planDeltaRows, rowsOf, servedCertificate, stateAfter } from '../../configuration/state/index.ts';
 import { hostsOfTarget } from './build-delta.ts';
 import { CertificateChoice, serverNames } from '../resources/certificate-choice.ts';
@@ -24,9 +26,19 @@ export interface Leftovers {
 /** Returns the state after a delta, and its users. The references in it are not checked. */
 export function previewDelta(state: ReadonlyState, delta: Delta): { after: ReadonlyState; uses: Uses } {
   const rows = planDeltaRows(state, delta);
-  if (!rows.ok) throw invalidApps(rows.details);
+  if (!rows.ok) throw unsupportedFields(state, delta, rows.details) ?? invalidApps(rows.details);
   const after = stateAfter(state, rows.plan);
   return { after, uses: new Uses(after, new CertificateChoice(after, state, Object.keys(rows.plan.certificates))) };
+}
+
+/** Returns null unless the errors are only about fields that the cluster will have once it is upgraded. */
+function unsupportedFields(state: ReadonlyState, delta: Delta, errors: readonly ErrorDetail[]): FlotillaError | null {
+  if (!planDeltaRows(state, delta, FEATURE_LEVEL).ok) return null;
+  const message = `needs a higher feature level than the cluster's ${clusterLevel(state)}`;
+  return new FlotillaError('CONFLICT', `the app ${message}`, {
+    details: errors.map(({ path }) => ({ path, message })),
+    hint: heldHint(state) ?? 'Upgrade all members (flotilla members). Until then, omit what is listed in details.',
+  });
 }
 
 export function findLeftovers(

@@ -86,11 +86,11 @@ export function planDelta(state: ReadonlyState, delta: Delta, rows = planDeltaRo
 }
 
 /** Like `planDelta`, but does not check the references between items. */
-export function planDeltaRows(state: ReadonlyState, delta: Delta): DeltaRows {
+export function planDeltaRows(state: ReadonlyState, delta: Delta, level = clusterLevel(state)): DeltaRows {
   const errors: ErrorDetail[] = [];
   const shaped = <L extends DeltaList>(list: L): Map<string, Config[L][number]> => {
     const valid = delta[list].flatMap((item, at) => {
-      const validated = KINDS[list].validate(item, clusterLevel(state), state);
+      const validated = KINDS[list].validate(item, level, state);
       if (validated.ok) return [validated.value];
       errors.push(...validated.errors.slice(0, 1).map((error) => ({ ...error, path: `${list}[${at}].${error.path}` })));
       return [];
