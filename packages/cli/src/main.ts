@@ -18,14 +18,11 @@ if (process.pid === 1) {
   }
 }
 
-const { EXIT, nodejsFlaw } = await import('@flotilla/shared');
-const flaw = nodejsFlaw(process.versions.node);
-if (flaw !== null) {
-  process.stderr.write(`flotilla: ${flaw}\n`);
-  process.exit(EXIT.configuration);
-}
-
 try {
+  const { EXIT, nodejsFlaw } = await import('@flotilla/shared');
+  const { CliError } = await import('./cli-error.ts');
+  const flaw = nodejsFlaw(process.versions.node);
+  if (flaw !== null) throw new CliError(flaw, EXIT.configuration);
   const { backendCommand, nodeCommand } = await import('./commands/operations/node.ts');
   const { rootCommand } = await import('./root-command.ts');
   // Servers load only their own command, to keep the code of all other commands out of memory.
