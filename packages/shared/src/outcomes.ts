@@ -57,6 +57,12 @@ export const OUTCOMES = {
   refused: normal('request', 'client', 'The request was invalid, or a rule or limit did not allow it.'),
   'client-timeout': normal('request', 'client', 'The client stopped sending its request or reading the response.'),
   'max-connections': failure('request', 'proxy', 'The listener had too many connections.', 'Raise `maxConnections`.'),
+  'max-open-files': failure(
+    'request',
+    'proxy',
+    'The node had reached its limit of open files (LimitNOFILE, ulimit -n).',
+    'Raise that limit, or add nodes.',
+  ),
   'max-connections-per-client': failure(
     'request',
     'client',

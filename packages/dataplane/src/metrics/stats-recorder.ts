@@ -12,7 +12,8 @@ import { EvidenceRecorder } from './evidence-recorder.ts';
 import { type CountedRoute, countersOf, type RouteCounters, takeCounts } from './route-counters.ts';
 
 /** The errors of connections that a wrong certificate, protocol or limit causes. Denying a client is not one of them. */
-const CONNECTION_FAILURE = /^(tls-|client-hello-|proxy-header-|max-connections$|bad-method$|bad-request-line$)/;
+const CONNECTION_FAILURE =
+  /^(tls-|client-hello-|proxy-header-|max-connections$|max-open-files$|bad-method$|bad-request-line$)/;
 
 /** Why a datagram was dropped. docs/udp.md explains each reason. */
 export type DropReason =

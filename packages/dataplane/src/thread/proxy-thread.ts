@@ -46,6 +46,7 @@ import { CurrentTable } from '../routing/current-table.ts';
 import { LogClock } from '../routing/log-clock.ts';
 import { RuntimeRegistry, sharedCounts } from '../routing/runtime-registry.ts';
 import { retireUpstream } from '../upstream/pool-factory.ts';
+import { fileBudget } from '../wire/file-budget.ts';
 import { selectIo } from '../wire/io-loop.ts';
 import { AccessLog } from './access-log.ts';
 import { ClientEvidence } from './client-evidence.ts';
@@ -130,6 +131,7 @@ class ProxyThread {
     const context = this.#context();
     this.#engine = engineOf(context);
     const admission = new Admission(data.memory.connections, data.threadId, this.#clientCounts);
+    fileBudget.threadCount = admission.threadCount;
     const udpSockets = new UdpSocketUse(data.memory.udpSockets, data.threadId, this.#timers);
     this.#listeners = new ListenerSet(
       { context, admission, udpSockets, protocols, tickets: this.#tickets },

@@ -1,9 +1,11 @@
 /** Opens a plain connection to a backend, for HTTP or raw streams, that reads without allocating. */
-import { connect, isIP, type Socket } from 'node:net';
+import { connect, isIP, Socket } from 'node:net';
+import { constants } from 'node:os';
 import { descriptorOf, POLL, socketAddress, systemError, TcpSocket } from '@flotilla/native';
 import { isSocketPath } from '@flotilla/shared';
 import { connectWhenAccepted, ipSocketAddress, UnixSocket } from '@flotilla/shared/runtime';
 import type { DialTarget } from './dial-lookup.ts';
+import { fileBudget } from './file-budget.ts';
 import { currentLoop, type IoLoop } from './io-loop.ts';
 import { NativeWire } from './native-wire.ts';
 import { countRead } from './read-meter.ts';
@@ -17,6 +19,27 @@ const nextBuffer = (): Buffer => (isThrottled() ? READ_BUFFER.subarray(0, readBy
 
 /** The wire allows half-open, and emits no `data`. */
 export function dialPlain(target: DialTarget, receiver: Receiver): DialedWire {
+  return fileBudget.admitsBackend() ? countedAsBackend(openPlain(target, receiver)) : refusedDial();
+}
+
+const backendClosed = (): void => void fileBudget.open.backends--;
+
+export function countedAsBackend(wire: DialedWire): DialedWire {
+  fileBudget.open.backends++;
+  wire.on('close', backendClosed);
+  return wire;
+}
+
+/** Returns a wire that fails as if the kernel had no descriptor for it. */
+export function refusedDial(): DialedWire {
+  const error = systemError(constants.errno.EMFILE, 'connect');
+  const loop = currentLoop();
+  const wire = loop === null ? new Socket() : new NativeWire(loop);
+  setImmediate(() => (wire instanceof NativeWire ? fail(wire, error) : wire.destroy(error)));
+  return wire;
+}
+
+function openPlain(target: DialTarget, receiver: Receiver): DialedWire {
   const { host } = target;
   const loop = currentLoop();
   if (loop === null) {

@@ -21,7 +21,8 @@ import {
   UnixSocket,
 } from '@flotilla/shared/runtime';
 import type { DialTarget } from './dial-lookup.ts';
-import { dialNative, fail } from './dial-plain.ts';
+import { countedAsBackend, dialNative, fail, refusedDial } from './dial-plain.ts';
+import { fileBudget } from './file-budget.ts';
 import { currentLoop } from './io-loop.ts';
 import { keepReadingOnWriteError } from './keep-reading.ts';
 import { NativeWire } from './native-wire.ts';
@@ -47,6 +48,10 @@ let publicContext: TlsClientContext | undefined;
 
 /** The wire allows half-open. It emits `secureConnect` once the backend is verified, and otherwise `error`. */
 export function dialTls(target: DialTarget, options: TlsOptions, receiver: Receiver): DialedWire {
+  return fileBudget.admitsBackend() ? countedAsBackend(openTls(target, options, receiver)) : refusedDial();
+}
+
+function openTls(target: DialTarget, options: TlsOptions, receiver: Receiver): DialedWire {
   const loop = currentLoop();
   if (loop === null) return countedAsTls(throttleable(dialWithNode(target, options, receiver)));
   const wire = dialNative(loop, target, receiver);

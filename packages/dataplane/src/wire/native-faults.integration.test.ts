@@ -181,7 +181,7 @@ describeIo(NATIVE_IO, (io) => {
     await client.contains('sent');
   });
 
-  test('waits without spinning while the process has no descriptors, and then accepts again', async () => {
+  test('closes new connections without spinning while the process has no descriptors, and then accepts again', async () => {
     const script = `
       import { listenForWires } from '${new URL('wire-server.ts', import.meta.url).href}';
       import { selectIo } from '${new URL('io-loop.ts', import.meta.url).href}';
@@ -197,8 +197,13 @@ describeIo(NATIVE_IO, (io) => {
     const clients: RawPeer[] = [];
     for (let count = 0; count < 110; count++) clients.push(await dial(port));
     expect((await lines.next()).value).toBe('EMFILE');
-    for (const [at, client] of clients.entries()) client.socket.end(`from ${at}`);
-    for (const [at, client] of clients.entries()) expect(await client.toEnd()).toBe(`from ${at}`);
+    expect(await clients.at(-1)!.toEnd()).toBe('');
+    const accepted = clients.slice(0, 10);
+    for (const [at, client] of accepted.entries()) client.socket.end(`from ${at}`);
+    for (const [at, client] of accepted.entries()) expect(await client.toEnd()).toBe(`from ${at}`);
+    const later = await dial(port);
+    later.socket.end('later');
+    expect(await later.toEnd()).toBe('later');
   });
 });
 

@@ -1,9 +1,11 @@
 /** A listening TCP socket that accepts connections as wires, in the thread's own I/O loop if it has one. */
 import { once } from 'node:events';
+import { closeSync, openSync } from 'node:fs';
 import { type AddressInfo, createServer, isIP, type Server, Socket } from 'node:net';
 import { constants } from 'node:os';
 import { acceptDescriptor, descriptorOf, hasFfi, POLL, systemError, TcpSocket } from '@flotilla/native';
 import { bindListeningSocket, canBindNatively, type ListeningAddress, reusePort } from '@flotilla/shared/runtime';
+import { fileBudget } from './file-budget.ts';
 import { currentLoop, type IoHandler, type IoLoop } from './io-loop.ts';
 import { NativeWire } from './native-wire.ts';
 import { keepAlive, keepClientsAlive } from './tcp-keepalive.ts';
@@ -57,11 +59,34 @@ export async function listenForWires(address: ListeningAddress, events: WireServ
   await once(server, 'listening');
   inheritsKeepAlive = keepClientsAlive(descriptorOf(server));
   server.on('error', (error) => events.failed(error));
+  fileBudget.open.others++;
   return {
     port: (server.address() as AddressInfo).port,
     acceptQueued: () => acceptQueuedSockets(server),
-    close: () => void server.close(),
+    close() {
+      if (server.listening) fileBudget.open.others--;
+      server.close();
+    },
   };
+}
+
+export const descriptorOfWire = (wire: Wire): number =>
+  wire instanceof NativeWire ? (wire.socket?.fd ?? -1) : descriptorOf(wire as Socket);
+
+/** One descriptor that a thread holds while it has native servers, and gives up to refuse clients, as libuv does. */
+const spare = { descriptor: -1, usersCount: 0 };
+
+function holdSpare(): void {
+  try {
+    if (spare.descriptor < 0) spare.descriptor = openSync('/dev/null', 'r');
+  } catch {
+    // Another thread has taken the descriptor. The next pause of a server tries again.
+  }
+}
+
+function releaseSpare(): void {
+  if (spare.descriptor >= 0) closeSync(spare.descriptor);
+  spare.descriptor = -1;
 }
 
 /** `accept` returns a connection or the negated errno. The loop ends even if clients keep connecting. */
@@ -111,6 +136,8 @@ class NativeServer implements WireServer, IoHandler {
     }
     this.port = socket.local()?.port ?? 0;
     loop.countUsers(1);
+    fileBudget.open.others++;
+    spare.usersCount++;
     this.#watch();
   }
 
@@ -126,6 +153,8 @@ class NativeServer implements WireServer, IoHandler {
     clearTimeout(this.#pause);
     this.#loop.close(this.#socket);
     this.#loop.countUsers(-1);
+    fileBudget.open.others--;
+    if (--spare.usersCount === 0) releaseSpare();
   }
 
   ready(): void {
@@ -162,11 +191,23 @@ class NativeServer implements WireServer, IoHandler {
   #backOff(errno: number): void {
     if (!this.#isFailing) this.#events.failed(systemError(errno, 'accept'));
     this.#isFailing = true;
+    if (errno === EMFILE || errno === ENFILE) this.#refuseQueued();
     this.#loop.watch(this.#socket, POLL.readable, 0);
     this.#pause = setTimeout(() => this.#watch(), ERROR_PAUSE_MS);
   }
 
+  /** Without a descriptor to accept them, the queued clients would wait for as long as the shortage lasts. */
+  #refuseQueued(): void {
+    releaseSpare();
+    emptyQueue(
+      () => (this.#socket.isReadable() ? this.#socket.accept() : -EAGAIN),
+      (socket) => socket.close(),
+    );
+    holdSpare();
+  }
+
   #watch(): void {
+    holdSpare();
     if (!this.#loop.watch(this.#socket, 0, POLL.readable)) this.#backOff(ENOMEM);
   }
 }

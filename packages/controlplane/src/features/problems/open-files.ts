@@ -1,4 +1,4 @@
-/** Reports a process that is about to run out of file descriptors. It could then accept no client, and would count none. */
+/** Reports a process that is about to run out of file descriptors. The proxy threads leave a reserve, so something else has used it. */
 import { readdirSync, readFileSync } from 'node:fs';
 import type { Finding } from '../../node/finding.ts';
 import { Memo } from './memo.ts';

@@ -7,7 +7,7 @@ import { explain } from './site-findings.ts';
 const OVERLOAD = { refusalsCount: 10, spanMs: 5_000, pauseMs: 15_000 };
 
 const POOL_OVERLOADS: readonly OutcomeName[] = ['queue-full', 'queue-timeout'];
-const NODE_OVERLOADS: readonly OutcomeName[] = ['overload', 'max-connections', 'no-socket'];
+const NODE_OVERLOADS: readonly OutcomeName[] = ['overload', 'max-connections', 'max-open-files', 'no-socket'];
 
 interface Series {
   readonly finding: Finding & { readonly sinceMs: number };

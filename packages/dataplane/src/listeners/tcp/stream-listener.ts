@@ -10,6 +10,8 @@ import type { Endpoints, ListenerHandle, TlsIdentity } from '../../base/connecti
 import type { ListenerStats } from '../../metrics/stats-recorder.ts';
 import { canonicalAddress, clientNetwork } from '../../routing/address.ts';
 import type { ListenerTable } from '../../routing/table.ts';
+import { fileBudget } from '../../wire/file-budget.ts';
+import { descriptorOfWire } from '../../wire/wire-server.ts';
 import type { Wire } from '../../wire/wire.ts';
 import { portMapping } from '../backend-port.ts';
 import { ClientQueue } from './client-queue.ts';
@@ -158,6 +160,7 @@ export class StreamListener implements ListenerHandle {
     if (!this.#admitOrReset(socket, peerIp, isProxy)) return;
     this.stats.accepted++;
     if (this.#environment.context.memory.pressure === 'refusing') return this.#refuse(socket, 'overload');
+    if (!fileBudget.admitsClient(descriptorOfWire(socket))) return this.#refuse(socket, 'max-open-files');
     this.#queue.serve();
     const hasSlot = this.#enter();
     const { queueMs = 0 } = spec.timeouts;
@@ -177,6 +180,7 @@ export class StreamListener implements ListenerHandle {
       position: -1,
     };
     this.connections.add(tracked);
+    fileBudget.open.clients++;
     socket.on('close', () => this.#onClosed(tracked));
     const endpoints = new SocketEndpoints(socket, peerIp);
     // Waiting connections count toward the client's limit, so that one client cannot fill the queue.
@@ -225,6 +229,7 @@ export class StreamListener implements ListenerHandle {
   #onClosed(tracked: Tracked): void {
     const { admission } = this.#environment;
     this.connections.remove(tracked);
+    fileBudget.open.clients--;
     if (this.#wasLeftUnused(tracked)) {
       this.stats.unused++;
       if (this.#environment.context.timers.nowMs - tracked.startedMs < REJECTED_WITHIN_MS)

@@ -4,6 +4,7 @@
  */
 import { openFilesLimit } from '@flotilla/native';
 import type { MemoryBudget } from '../../base/memory-budget.ts';
+import { fileBudget } from '../../wire/file-budget.ts';
 import {
   UDP_EVICTABLE_FILES_RATIO,
   UDP_EVICTABLE_MAX_COUNT,
@@ -67,6 +68,7 @@ export class UdpBudget {
 
   acquire(): void {
     this.#count++;
+    fileBudget.open.others++;
   }
 
   markUsed(socket: Evictable, isEvictable: boolean): void {
@@ -77,5 +79,6 @@ export class UdpBudget {
   release(socket: Evictable): void {
     this.#evictable.delete(socket);
     this.#count--;
+    fileBudget.open.others--;
   }
 }

@@ -13,6 +13,7 @@ import {
   type DatagramSocket,
   openDgramSocket,
 } from '../../wire/datagram-socket.ts';
+import { fileBudget } from '../../wire/file-budget.ts';
 import { hasPktinfo, openPktinfoSocket } from '../../wire/pktinfo-socket.ts';
 import type { Endpoint, EndpointAddress, Target } from '../ports/endpoint.ts';
 import type { ListenerEnvironment } from '../listener-environment.ts';
@@ -46,6 +47,7 @@ export class UdpEndpoint implements Endpoint<UdpListener>, DatagramReceiver {
     } catch (error) {
       return cannotListenText('udp', address, errorText(error));
     }
+    fileBudget.open.others++;
     this.#closeIfUnused();
     return '';
   }
@@ -102,6 +104,7 @@ export class UdpEndpoint implements Endpoint<UdpListener>, DatagramReceiver {
     if (!this.#isClosing || this.#sessions.size > 0 || this.#socket === null) return;
     if (this.#use.defersClose(this.#slot, this.#closeIfUnused)) return;
     this.#socket.close();
+    fileBudget.open.others--;
     this.#socket = null;
   };
 }

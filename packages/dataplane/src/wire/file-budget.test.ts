@@ -1,0 +1,43 @@
+/** Tests how the limit of open files is divided, and that connections to backends stay out of the reserve. */
+import { once } from 'node:events';
+import { createServer, type AddressInfo } from 'node:net';
+import { waitFor } from '@flotilla/shared/testing';
+import { expect, onTestFinished, test } from 'vitest';
+import { dialPlain } from './dial-plain.ts';
+import { FileBudget, fileBudget } from './file-budget.ts';
+
+test.for([
+  [1_024, 1, 0],
+  [1_024, 4, 100],
+  [65_536, 8, 4_000],
+] as const)('gives each client a backend connection within a limit of %i on %i threads', ([limit, threads, others]) => {
+  const budget = new FileBudget(() => limit);
+  budget.threadCount = threads;
+  budget.open.others = others;
+  while (budget.admitsClient(0)) budget.open.clients++;
+  while (budget.admitsBackend()) budget.open.backends++;
+  const { clients, backends } = budget.open;
+  expect(backends).toBeGreaterThanOrEqual(clients);
+  expect(((others + clients + backends) * threads) / limit).toSatisfy((used: number) => used > 0.75 && used <= 7 / 8);
+});
+
+test('refuses a client whose descriptor shows that only the reserve is left', () => {
+  const budget = new FileBudget(() => 1_024);
+  expect([895, 896].map((descriptor) => budget.admitsClient(descriptor))).toEqual([true, false]);
+});
+
+test('counts a connection to a backend, and fails one that does not fit', async (context) => {
+  context.skip(fileBudget.limit === Infinity, 'only Linux reports the limit of open files');
+  const server = createServer((socket) => socket.resume()).listen(0, '127.0.0.1');
+  onTestFinished(() => void server.close());
+  await once(server, 'listening');
+  const dial = () => dialPlain({ host: '127.0.0.1', port: (server.address() as AddressInfo).port }, { received() {} });
+  const wire = dial();
+  expect(fileBudget.open.backends).toBe(1);
+  wire.destroy();
+  await waitFor('the release', () => fileBudget.open.backends === 0);
+  fileBudget.open.others += fileBudget.limit;
+  const refused = dial();
+  fileBudget.open.others -= fileBudget.limit;
+  expect(await new Promise((resolve) => void refused.on('error', resolve))).toMatchObject({ code: 'EMFILE' });
+});
