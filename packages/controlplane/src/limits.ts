@@ -93,6 +93,8 @@ export const QUORUM_MISSED_MS = 2_000;
 export const YAML_INLINE_MAX_CHARS = 32_768;
 export const YAML_HEAP_BASE_MB = 256;
 export const YAML_HEAP_RATIO = 16;
+/** The part of the node's memory that this heap may take at most. */
+export const YAML_HEAP_MEMORY_RATIO = 1 / 3;
 export const YAML_JOBS_MAX_COUNT = 8;
 /** Log time advances at least this often. */
 export const LEADER_TICK_MS = 1_000;
@@ -137,6 +139,9 @@ export const BUSY_AFTER_APPLY_MS = 1_500;
 export const CERTIFICATE_SLICE_MS = 10;
 /** Maximum size of a command in the log. */
 export const COMMAND_MAX_BYTES = 12 * 1024 * 1024;
+/** Bounds both the log since the last snapshot and the part that is kept from before it. */
+export const LOG_PART_MAX_BYTES = 64 * 1024 * 1024;
+export const LOG_PART_MEMORY_RATIO = 1 / 64;
 /**
  * Digests are compared at every multiple of this index, and twice per second of log time. Hashing this rarely is cheap:
  * in a busy cluster, most history rows are deleted before they would be hashed.

@@ -1,6 +1,10 @@
 /** Body parsers for JSON, JSON merge patch and YAML. They limit size and nesting, but do not validate the content. */
 import { FlotillaError, isObject, parseDurationMs } from '@flotilla/shared';
+import { DOCUMENT_MAX_BYTES } from '@flotilla/shared/schema';
+import { YamlSizeError } from '@flotilla/shared/yaml';
 import { errorCodes, type FastifyInstance, type FastifyRequest } from 'fastify';
+import type { ClusterHost } from '../host/cluster-host.ts';
+import { bodyMaxBytesOf, bodyTooLarge } from '../host/size-limit.ts';
 import { BODY_LIMIT_BYTES, LARGE_BODY_BYTES, PUBLIC_BODY_LIMIT_BYTES } from '../limits.ts';
 import { bodyText } from './body-text.ts';
 import { VALIDATED_LATER } from './exchange.ts';
@@ -9,14 +13,15 @@ import type { RequestMessage } from './request-message.ts';
 import { yamlToJson } from './yaml.ts';
 
 type Done = (error: Error | null, value?: unknown) => void;
+type Host = () => ClusterHost | null;
 
 /** `onLarge` is called before a large body is parsed. */
-export function addBodyParsers(app: FastifyInstance, onLarge: (request: FastifyRequest) => void): void {
+export function addBodyParsers(app: FastifyInstance, host: Host, onLarge: (request: FastifyRequest) => void): void {
   const json = app.getDefaultJsonParser('error', 'error');
   const parse = (request: FastifyRequest, text: string, done: Done): void => {
     const isLarge = text.length >= LARGE_BODY_BYTES;
     if (isLarge) onLarge(request);
-    const exceeded = jsonBoundsError(text);
+    const exceeded = jsonBoundsError(text, isLarge ? fittingBytes(host()) : Infinity);
     if (exceeded !== null) return done(exceeded);
     return void json(request, text, (error, value: unknown) => {
       if (error !== null) return done(commentError(text) ?? error);
@@ -27,14 +32,20 @@ export function addBodyParsers(app: FastifyInstance, onLarge: (request: FastifyR
   };
   app.removeAllContentTypeParsers();
   app.addContentTypeParser(['application/json', 'application/merge-patch+json'], (request, _payload, done) =>
-    readText(request, done, (text) => parse(request, text, done)),
+    readText(request, host, done, (text) => parse(request, text, done)),
   );
   app.addContentTypeParser(['application/yaml', 'application/x-yaml', 'text/yaml'], (request, _payload, done) => {
     // Even a short YAML text can occupy the worker thread that all callers share.
     if (request.caller === null && !request.is404)
       return done(new FlotillaError('UNSUPPORTED_MEDIA_TYPE', 'this route takes only JSON', { hint: 'Send JSON.' }));
-    return readText(request, done, (text) => {
-      void yamlToJson(text).then((asJson) => parse(request, asJson, done), done);
+    return readText(request, host, done, (text) => {
+      const maxChars = Math.min(DOCUMENT_MAX_BYTES, fittingBytes(host()));
+      const refuse = (error: Error): void => {
+        const state = host()?.state;
+        const isForMemory = error instanceof YamlSizeError && state !== undefined && maxChars < DOCUMENT_MAX_BYTES;
+        done(isForMemory ? bodyTooLarge(state, `with its aliases expanded, ${error.path}`) : error);
+      };
+      void yamlToJson(text, maxChars).then((asJson) => parse(request, asJson, done), refuse);
     });
   });
 }
@@ -66,6 +77,9 @@ function resolveDurations(request: FastifyRequest, body: Record<string, unknown>
   }
 }
 
+/** The length of a body that fits into the memory of the members. */
+const fittingBytes = (host: ClusterHost | null): number => (host ? bodyMaxBytesOf(host.state) : Infinity);
+
 function limitBytesOf(request: FastifyRequest): number {
   if (request.caller === null) return PUBLIC_BODY_LIMIT_BYTES;
   const isLong = Number(request.headers['content-length'] ?? Infinity) > BODY_LIMIT_BYTES;
@@ -73,10 +87,14 @@ function limitBytesOf(request: FastifyRequest): number {
   return isLong ? request.routeOptions.bodyLimit : BODY_LIMIT_BYTES;
 }
 
-function readText(request: FastifyRequest, done: Done, use: (text: string) => void): void {
+function readText(request: FastifyRequest, host: Host, done: Done, use: (text: string) => void): void {
   // Fastify also calls the parsers for unknown routes, whose callers are not authenticated.
   if (request.is404) return done(null, undefined);
-  return (request.raw as RequestMessage).readBody(limitBytesOf(request), (body) => {
+  const routeBytes = limitBytesOf(request);
+  const limitBytes = routeBytes > BODY_LIMIT_BYTES ? Math.min(routeBytes, fittingBytes(host())) : routeBytes;
+  return (request.raw as RequestMessage).readBody(limitBytes, (body) => {
+    const state = body === null && limitBytes < routeBytes ? host()?.state : undefined;
+    if (state !== undefined) return done(bodyTooLarge(state, 'the body'));
     if (body === null) return done(new errorCodes.FST_ERR_CTP_BODY_TOO_LARGE());
     // The token was checked when the headers arrived, which can be a minute ago.
     if (request.caller?.revoked.aborted === true)

@@ -10,10 +10,15 @@ const [QUOTE, COMMA, BACKSLASH] = [0x22, 0x2c, 0x5c];
 /** With the bit 0x20 set, brackets become braces. */
 const [OPENING, CLOSING, BRACE_BIT] = [0x7b, 0x7d, 0x20];
 
+/** A body that may have `maxBytes` may have one value, and one list or map, for this many of them. */
+const BYTES_PER = { value: 16, container: 64 };
+
 /** Checks only the size and nesting limits. Syntax errors are left to the parser. */
-export function jsonBoundsError(text: string): FlotillaError | null {
+export function jsonBoundsError(text: string, maxBytes = Infinity): FlotillaError | null {
   // Each level takes two characters.
   if (text.length <= 2 * BODY_DEPTH_MAX) return null;
+  const valuesMax = Math.min(VALUES_MAX_COUNT, Math.floor(maxBytes / BYTES_PER.value));
+  const containersMax = Math.min(BODY_CONTAINERS_MAX_COUNT, Math.floor(maxBytes / BYTES_PER.container));
   const outerItems: number[] = [];
   let [items, values, containers] = [0, 0, 0];
   for (let at = 0; at < text.length; at++) {
@@ -22,12 +27,11 @@ export function jsonBoundsError(text: string): FlotillaError | null {
     else if (code === COMMA) {
       if (++items >= BODY_ITEMS_MAX_COUNT)
         return tooLarge(`a list or map with more than ${BODY_ITEMS_MAX_COUNT} entries`);
-      if (++values > VALUES_MAX_COUNT) return tooLarge(`more than ${VALUES_MAX_COUNT} values`);
+      if (++values > valuesMax) return tooLarge(`more than ${valuesMax} values`);
     } else if ((code | BRACE_BIT) === OPENING) {
       if (outerItems.push(items) > BODY_DEPTH_MAX + 1)
         return new FlotillaError('BAD_REQUEST', `the body has more than ${BODY_DEPTH_MAX} nested levels`);
-      if (++containers > BODY_CONTAINERS_MAX_COUNT)
-        return tooLarge(`more than ${BODY_CONTAINERS_MAX_COUNT} lists and maps`);
+      if (++containers > containersMax) return tooLarge(`more than ${containersMax} lists and maps`);
       items = 0;
     } else if ((code | BRACE_BIT) === CLOSING) items = outerItems.pop() ?? 0;
   }
@@ -45,5 +49,7 @@ export function stringEnd(text: string, start: number): number {
 }
 
 function tooLarge(what: string): FlotillaError {
-  return new FlotillaError('TOO_LARGE', `the body has ${what}`, { hint: 'The limits are in docs/reference.md.' });
+  return new FlotillaError('TOO_LARGE', `the body has ${what}`, {
+    hint: 'The limits are in docs/reference.md and docs/memory.md.',
+  });
 }

@@ -87,7 +87,7 @@ export function createServer(options: ServerOptions, routes: Routes): FastifyIns
   applyTimeouts(app.server);
   app.server.on('checkExpectation', refuseExpectation);
   const host = options.host ?? (() => null);
-  addBodyParsers(app, announceLongWork(app, host));
+  addBodyParsers(app, host, announceLongWork(app, host));
   addAuthentication(app, options);
   addCommandLog(app, options.onCallRecord);
   addErrors(app, options);

@@ -5,10 +5,12 @@
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import { FlotillaError } from '@flotilla/shared';
-import { parseYaml, yamlText } from '@flotilla/shared/yaml';
+import { parseYaml, YamlSizeError, yamlText } from '@flotilla/shared/yaml';
+import { ownMemoryBytes } from '../host/size-limit.ts';
 import {
   BODY_CONTAINERS_MAX_COUNT,
   YAML_HEAP_BASE_MB,
+  YAML_HEAP_MEMORY_RATIO,
   YAML_HEAP_RATIO,
   YAML_INLINE_MAX_CHARS,
   YAML_JOBS_MAX_COUNT,
@@ -21,12 +23,12 @@ let last: Promise<unknown> = Promise.resolve();
 let jobsCount = 0;
 
 /** Rejects with BAD_REQUEST, TOO_LARGE or OVERLOADED. */
-export async function yamlToJson(text: string): Promise<string> {
+export async function yamlToJson(text: string, maxChars?: number): Promise<string> {
   const isQuick = text.length <= YAML_INLINE_MAX_CHARS && !/[\s[{,]&\w/.test(text);
   if (isQuick) return JSON.stringify(parseYaml(text) ?? null);
   if (hasTooManyContainers(text))
     throw new FlotillaError('TOO_LARGE', `the body has more than ${BODY_CONTAINERS_MAX_COUNT} lists and maps`);
-  return enqueue({ to: 'json', text });
+  return enqueue({ to: 'json', text, maxChars });
 }
 
 /**
@@ -56,13 +58,16 @@ function enqueue(job: YamlJob): Promise<string> {
 }
 
 async function run(job: YamlJob): Promise<string> {
-  const maxOldGenerationSizeMb = YAML_HEAP_BASE_MB + (job.text.length / MEGABYTE) * YAML_HEAP_RATIO;
+  const neededMb = YAML_HEAP_BASE_MB + (job.text.length / MEGABYTE) * YAML_HEAP_RATIO;
+  const maxOldGenerationSizeMb = Math.min(neededMb, (ownMemoryBytes() / MEGABYTE) * YAML_HEAP_MEMORY_RATIO);
   const thread = new Worker(THREAD, { name: 'yaml', workerData: job, resourceLimits: { maxOldGenerationSizeMb } });
   thread.unref();
   const [result] = (await once(thread, 'message').catch((error: NodeJS.ErrnoException) => {
     if (error.code !== 'ERR_WORKER_OUT_OF_MEMORY') throw error;
     throw new FlotillaError('TOO_LARGE', 'the YAML has too many values for its size', { hint: 'Send it as JSON.' });
   })) as [YamlResult];
-  if ('error' in result) throw new FlotillaError('BAD_REQUEST', result.error);
-  return result.text;
+  if ('text' in result) return result.text;
+  throw result.tooLargeAt === undefined
+    ? new FlotillaError('BAD_REQUEST', result.error)
+    : new YamlSizeError(result.tooLargeAt);
 }

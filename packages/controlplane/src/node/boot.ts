@@ -21,7 +21,8 @@ import {
 import { formatHostPort, type HostPort, parseClusterSecrets, parseHostPort } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
 import { nameOf, replicasOf } from '../host/cluster-host.ts';
-import { DIGEST_EVERY_COUNT, FEATURE_LEVEL } from '../limits.ts';
+import { ownMemoryBytes } from '../host/size-limit.ts';
+import { DIGEST_EVERY_COUNT, FEATURE_LEVEL, LOG_PART_MAX_BYTES, LOG_PART_MEMORY_RATIO } from '../limits.ts';
 import type { ControlSettings, Credentials, OpenExternalLog } from '../ports.ts';
 import { checkPreviousMembers } from '../recovery/restore.ts';
 import {
@@ -124,7 +125,7 @@ export class Boot {
     const directory = joinPath(settings.dataDir, 'raft');
     // Refuse before the store is created, because `flotilla join` and `restore` do not touch a directory that has one.
     if (openLog === undefined && !existsSync(directory)) assertMayCreateCluster(settings);
-    const storage = (this.#storage = new LevelStorage({ directory }));
+    const storage = (this.#storage = new LevelStorage({ directory, memoryBytes: ownMemoryBytes() }));
     const recovered = await storage.open();
     this.unformed = recovered.identity === null;
     // Wait for the proxy threads before listening: once peers learn this node's cluster ID, they expect a working
@@ -279,10 +280,12 @@ function addressesOf({ members }: Successor): [string, HostPort][] {
 
 /**
  * Keeps half a snapshot interval of entries, as the Raft defaults do. A follower that lags further receives the
- * snapshot.
+ * snapshot. The log is also held in memory, so a small node keeps less of it.
  */
 function snapshotPolicy(everyEntries: number | null): Pick<RaftNodeOptions, 'snapshots'> {
-  return everyEntries === null ? {} : { snapshots: { everyEntries, trailingEntries: everyEntries >> 1 } };
+  const bytes = Math.min(LOG_PART_MAX_BYTES, Math.floor(ownMemoryBytes() * LOG_PART_MEMORY_RATIO));
+  const counts = everyEntries === null ? {} : { everyEntries, trailingEntries: everyEntries >> 1 };
+  return { snapshots: { everyLogBytes: bytes, trailingBytes: bytes, ...counts } };
 }
 
 function transportTls({ raftTls }: Credentials): TransportTls | null {

@@ -2,7 +2,7 @@
 import { auditRow, Change, type ChangeDescription } from './change.ts';
 import type { Context } from './context.ts';
 import { callHooks } from './feature.ts';
-import { AUDIT_MAX_COUNT, HISTORY_MAX_BYTES, HISTORY_MAX_COUNT } from './limits.ts';
+import { AUDIT_MAX_COUNT, HISTORY_MAX_BYTES, HISTORY_MAX_COUNT, HISTORY_MEMORY_RATIO } from './limits.ts';
 import type { AuditRow } from './rows.ts';
 import type { ReadonlyState, State } from './state.ts';
 
@@ -19,6 +19,11 @@ export function recordRevision(context: Context, description: ChangeDescription)
   const change = new Change(context, [previousRevision, index], description);
   history.append(change, change.historyMaxBytes);
   while (history.size > HISTORY_MAX_COUNT || history.exceeds(HISTORY_MAX_BYTES)) history.deleteOldest();
+  // Members announce their memory only since feature level 12. The newest revision can always be undone.
+  for (const [, { memoryBytes = Infinity }] of state.members.entries()) {
+    const maxBytes = memoryBytes * HISTORY_MEMORY_RATIO;
+    while (maxBytes < HISTORY_MAX_BYTES && history.size > 1 && history.exceeds(maxBytes)) history.deleteOldest();
+  }
   addAudit(state, change);
 }
 

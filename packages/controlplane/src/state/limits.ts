@@ -7,6 +7,8 @@
 export const HISTORY_MAX_COUNT = 1_000;
 /** The total size of the history. The oldest revisions are evicted first. */
 export const HISTORY_MAX_BYTES = 16_777_216;
+/** The history is also limited to this part of each member's memory, where it takes about six times its length. */
+export const HISTORY_MEMORY_RATIO = 1 / 128;
 export const AUDIT_MAX_COUNT = 1_000;
 /** The number of results stored for idempotency keys. */
 export const OUTCOMES_MAX_COUNT = 10_000;

@@ -19,6 +19,8 @@ export interface Announcement {
   readonly publicAddresses?: readonly string[];
   /** The node's failure domain, if it has one. Since feature level 7. */
   readonly zone?: string;
+  /** The memory limit of the node's container or machine. Since feature level 12. */
+  readonly memoryBytes?: number;
 }
 
 export interface MemberRow extends Announcement {

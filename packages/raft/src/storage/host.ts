@@ -7,7 +7,7 @@ import { mkdir, statfs } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { Level } from 'level';
 import { hasDamagedBatch } from './journal.ts';
-import { WRITE_BUFFER_BYTES } from './limits.ts';
+import { WRITE_BUFFER_BYTES, WRITE_BUFFER_MEMORY_RATIO } from './limits.ts';
 import { readWitness, syncDirectory, writeWitness } from './witness.ts';
 import type { Witness } from './witness.ts';
 
@@ -57,7 +57,7 @@ export interface StoreHost {
 }
 
 /** Returns a host that uses LevelDB in a directory of the real file system. */
-export function levelHost(directory: string): StoreHost {
+export function levelHost(directory: string, memoryBytes = Infinity): StoreHost {
   // This must come first, because a database starts to open when it is constructed.
   const { hasTables, dropsBatch } = inspect(join(directory, 'db'));
   return {
@@ -68,7 +68,7 @@ export function levelHost(directory: string): StoreHost {
       // If only the file CURRENT is missing, LevelDB would create an empty database and delete all tables.
       createIfMissing: !hasTables,
       compression: false,
-      writeBufferSize: WRITE_BUFFER_BYTES,
+      writeBufferSize: Math.min(WRITE_BUFFER_BYTES, Math.floor(memoryBytes * WRITE_BUFFER_MEMORY_RATIO)),
     }),
     prepare: async () => void (await mkdir(directory, { recursive: true, mode: 0o700 })),
     async settle() {

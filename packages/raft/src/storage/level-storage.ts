@@ -29,6 +29,8 @@ import { WriteLane } from './write-lane.ts';
 export interface LevelStorageOptions {
   /** The data directory, created if it does not exist. Only one process can use it at a time. */
   readonly directory: string;
+  /** The memory limit of the process, to which the buffers are fitted. */
+  readonly memoryBytes?: number;
 }
 
 const NO_HARD: HardState = { term: 0, vote: null, commit: 0 };
@@ -55,7 +57,10 @@ export class LevelStorage implements Storage {
   #intact = false;
 
   /** `host` replaces LevelDB and the file system, for tests and the simulator. */
-  constructor(options: LevelStorageOptions, host: StoreHost = levelHost(resolve(options.directory))) {
+  constructor(
+    options: LevelStorageOptions,
+    host: StoreHost = levelHost(resolve(options.directory), options.memoryBytes),
+  ) {
     this.#directory = resolve(options.directory);
     this.#host = host;
     this.#database = host.database;

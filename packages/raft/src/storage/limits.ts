@@ -14,5 +14,7 @@ export const READ_AHEAD_COUNT = 256;
 export const PACKED_PIECE_BYTES = 256 * 1024;
 /** Larger than LevelDB's default, which gives fewer and larger table files for an append-mostly log. */
 export const WRITE_BUFFER_BYTES = 16 * 1024 * 1024;
+/** The part of a small node's memory that it may take. LevelDB has two such buffers while it writes a table. */
+export const WRITE_BUFFER_MEMORY_RATIO = 1 / 64;
 /** The space of deleted data is reclaimed at the first snapshot after this much was written. */
 export const RECLAIM_EVERY_BYTES = 32 * 1024 * 1024;

@@ -98,14 +98,16 @@ function routeName(app: string, route: Route, at: number): string {
 const limitName = (app: string, name: string): string =>
   name.startsWith(`${app}--`) ? name : backendId(`${app}--${name}`);
 
-function routesFor(host: string, rules: readonly Route[]): Route[] {
-  const isOwn = ({ match }: Route): boolean => canonicalHost(match?.host ?? '') === host;
+const routesFor = (host: string, rules: readonly Route[]): Route[] =>
+  rulesFor(host, rules).map((route) => ({ ...route, match: { ...route.match, host } }));
+
+/** Returns the rules that a host gets a copy of. */
+export function rulesFor(host: string, rules: readonly Route[]): Route[] {
+  const isOwn = ({ match }: Route): boolean => Boolean(match?.host) && canonicalHost(match?.host ?? '') === host;
   const ownLastAt = rules.findIndex((route) => isOwn(route) && !isConditional(route));
   // A route that takes all requests of one host, such as the redirect of www, makes the later common ones unnecessary there.
   const isReached = (at: number): boolean => ownLastAt === -1 || at < ownLastAt;
-  return rules
-    .filter((route, at) => isOwn(route) || (hostOf(route) === '*' && isReached(at)))
-    .map((route) => ({ ...route, match: { ...route.match, host } }));
+  return rules.filter((route, at) => isOwn(route) || (hostOf(route) === '*' && isReached(at)));
 }
 
 type Site = HostPlacement & { readonly routes: readonly Route[] };

@@ -15,3 +15,4 @@ export * from './placement.ts';
 export * from './resources.ts';
 export * from './schema.ts';
 export * from './site-view.ts';
+export * from './size.ts';

@@ -24,6 +24,7 @@ export {
 } from './guard.ts';
 export { compact, complete, laterProperties, NEWEST_LEVEL, schemaAt } from './language/levels.ts';
 export * from './limits.ts';
+export * from './size.ts';
 export * from './listeners/listener.ts';
 export * from './listeners/addresses.ts';
 export * from './language/merge-patch.ts';

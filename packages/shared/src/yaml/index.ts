@@ -64,8 +64,18 @@ function syntaxAdvice(reason: string, line: string): string {
   return /^[\s-]*[a-z]+:(?!\/\/)\S/i.test(line) ? `; ${COLON_ADVICE}` : '';
 }
 
+export class YamlSizeError extends FlotillaError {
+  /** The field in which the limit was reached. */
+  readonly path: string;
+
+  constructor(path: string) {
+    super('BAD_REQUEST', 'the YAML is too large when its aliases are expanded');
+    this.path = path;
+  }
+}
+
 /** Parses YAML, or JSON with comments, and resolves aliases and merge keys. Throws BAD_REQUEST. */
-export function parseYaml(source: string): unknown {
+export function parseYaml(source: string, maxChars = DOCUMENT_MAX_BYTES): unknown {
   let text = source;
   let value: unknown;
   try {
@@ -76,7 +86,7 @@ export function parseYaml(source: string): unknown {
   } catch (error) {
     throw new YamlSyntaxError(error, text);
   }
-  checkExpandedSize(value);
+  checkExpandedSize(value, maxChars);
   return value;
 }
 
@@ -148,18 +158,19 @@ function merger(merges: { count: number }, fail: (reason: string) => never): Non
 }
 
 /** Limits the expanded size, because aliases let a small input describe an arbitrarily large document. */
-function checkExpandedSize(root: unknown): void {
+function checkExpandedSize(root: unknown, maxChars: number): void {
   let [count, chars] = [0, 0];
+  let field = '';
   const visit = (value: unknown, depth: number): void => {
     if (typeof value === 'string') chars += value.length;
-    if (++count > VALUES_MAX_COUNT || chars > DOCUMENT_MAX_BYTES)
-      throw new FlotillaError('BAD_REQUEST', 'the YAML is too large when its aliases are expanded');
+    if (++count > VALUES_MAX_COUNT || chars > maxChars) throw new YamlSizeError(field);
     if (typeof value === 'number' && !Number.isFinite(value))
       throw new FlotillaError('BAD_REQUEST', `invalid YAML: ${value} is not allowed as a number`);
     if (typeof value !== 'object' || value === null) return;
     if (depth > DEPTH_MAX_COUNT)
       throw new FlotillaError('BAD_REQUEST', `the body has more than ${DEPTH_MAX_COUNT} nested levels`);
     for (const key in value) {
+      if (depth === 0) field = key;
       chars += key.length;
       visit((value as Record<string, unknown>)[key], depth + 1);
     }

@@ -47,7 +47,10 @@ export class Maintenance {
         const trailing = snapshots?.trailingEntries ?? TRAILING_ENTRIES_COUNT;
         const own = { cluster: clusterId, meta, chunks: storage.readSnapshot(meta), trailing };
         if (!(await writeSnapshot(store, own))) return;
-        const surplus = this.retention.surplus(meta.index, snapshots?.trailingBytes ?? TRAILING_MAX_BYTES);
+        const surplus = this.retention.surplus(
+          meta.index,
+          Math.min(snapshots?.trailingBytes ?? Infinity, TRAILING_MAX_BYTES),
+        );
         await removeSurplus(store, surplus);
         this.retention.removed(surplus);
         const seconds = (performance.now() - startedMs) / 1000;

@@ -1,7 +1,7 @@
 /** Handles the requests that change apps. It is loaded with the first one. */
 import { type ErrorDetail, FlotillaError, isObject } from '@flotilla/shared';
 import type { App } from '@flotilla/shared/apps';
-import { validateConfig } from '@flotilla/shared/schema';
+import { sizeOf, validateConfig } from '@flotilla/shared/schema';
 import { mayConfigure } from '../../api/exchange.ts';
 import { slicer } from '../../node/slicer.ts';
 import { type Sealing, sealDraft } from '../../secrets/seal-draft.ts';
@@ -10,6 +10,7 @@ import {
   findContentErrors,
   keepCurrentValues,
   refuseDoubts,
+  refuseLargeInput,
   withDefaults,
 } from '../configuration/index.ts';
 import { isUnchangedFor, outdatedCopies } from './cluster-file/cluster-file.ts';
@@ -17,6 +18,7 @@ import { joinPath, within } from './input/file-paths.ts';
 import { maintenanceFilter, type MaintenancePage } from './resources/maintenance.ts';
 import { invalidApps, parseApp } from './input/parse.ts';
 import { proposeApps, proposeDeletion, proposeMaintenance, proposeRollback } from './planning/proposal.ts';
+import { appCounter, refuseEstimatedGrowth } from './planning/size.ts';
 import { checkFiles } from './scope/scope.ts';
 import { type AppResult, type Exchange, submitApps } from './submit.ts';
 import type { Wish } from './planning/target.ts';
@@ -31,11 +33,15 @@ function sealed<T>(sealing: Sealing, document: T): T {
 async function parseWishes(
   { context, request }: Exchange,
   items: readonly (readonly [prefix: string, value: unknown])[],
+  config?: object,
 ): Promise<Wish[]> {
+  const { state } = context.host();
+  refuseLargeInput(state, request.body);
+  const count = appCounter(state, sizeOf(config));
   const [wishes, errors]: [Wish[], ErrorDetail[]] = [[], []];
   const pause = slicer();
   for (const [prefix, value] of items) {
-    const parsed = parseApp(value);
+    const parsed = parseApp(value, (app) => count({ app, prefix }));
     try {
       if (!parsed.ok) errors.push(...parsed.errors.map(within(prefix)));
       else
@@ -52,6 +58,7 @@ async function parseWishes(
     await pause();
   }
   if (errors.length > 0) throw invalidApps(errors);
+  if (config === undefined) refuseEstimatedGrowth(state, wishes);
   const scope = request.caller?.scope;
   if (scope !== undefined) checkFiles(context.host().state, scope, wishes);
   return wishes;
@@ -77,6 +84,7 @@ export async function postApps(exchange: Exchange): Promise<AppResult> {
   const wishes = await parseWishes(
     exchange,
     apps.map((value, at) => [`apps[${at}]`, value]),
+    config,
   );
   const given = config && inConfigPaths(() => withDefaults(context.host().state, canonicalConfig(config) as object));
   return submitApps(exchange, {

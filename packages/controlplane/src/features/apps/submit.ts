@@ -27,13 +27,14 @@ import {
   needLevel,
   secretReader,
 } from '../configuration/index.ts';
-import { type DeltaRows, planDeltaRows } from '../configuration/state/index.ts';
+import { type DeltaRows, planDeltaRows, stateAfter } from '../configuration/state/index.ts';
 import type { NodePorts } from './resources/client-ports.ts';
 import { affectedBy, effectsOfProposal, refuseAffected } from './gate/gate.ts';
 import { itemsOfDocument, itemsOfState, locator } from './input/locate.ts';
 import { distinct } from './input/parse.ts';
 import { type Proposal, refuseUndecided } from './planning/proposal.ts';
 import { checkProposal, liftableRules } from './scope/scope.ts';
+import { refuseGrowth } from './planning/size.ts';
 import { basisOf } from './state/basis.ts';
 import { NO_CHANGE } from './state/commands.ts';
 import type { Options } from './planning/target.ts';
@@ -98,6 +99,7 @@ export async function submitApps(exchange: Exchange, operation: Operation): Prom
         hint: 'Nothing was changed. Get it again, repeat your change, and send its version as ifVersion.',
       });
     const rows = planDeltaRows(state, delta);
+    if (rows.ok && proposal.document === undefined) refuseGrowth(state, stateAfter(state, rows.plan), proposal);
     const effects = effectsOfProposal(state, proposal, rows);
     if (scope !== undefined) checkProposal(state, scope, proposal, effects);
     const affectedApps = affectedBy(effects, query.changeApps);

@@ -3,9 +3,11 @@
  * that has not been admitted, so no entrance can skip this. A dry run makes the same checks.
  */
 import { type DryRunResponse, FlotillaError, rewordMessage } from '@flotilla/shared';
+import { sizeOf } from '@flotilla/shared/schema';
 import { revisionMismatch } from '../../api/revision.ts';
 import { markAdmitted } from '../../host/admitted.ts';
 import type { ClusterHost, Draft } from '../../host/cluster-host.ts';
+import { largestIn, limitOf, refuseEstimate, refuseSize, sizeOfState } from '../../host/size-limit.ts';
 import { contentOf, mayHaveSecrets, sealDraft, type Sealing } from '../../secrets/seal-draft.ts';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import { heldHint } from '../../state/held-version.ts';
@@ -16,11 +18,15 @@ import { plannedMistakes } from './planned-mistakes.ts';
 import { plannedRouteWarnings } from './route-warnings.ts';
 import { planConfigCommand } from './state/config-commands.ts';
 import type { ConfigCommand, ConfigPlan } from './state/plan-result.ts';
+import { stateAfter } from './state/planned-state.ts';
 import { previewConfigCommand } from './state/preview.ts';
 import { readConfig } from './state/reads.ts';
 import { versionMismatch } from './state/resource-version.ts';
 import { readRollback } from './state/rollback.ts';
 import { findUnsupportedFields } from './state/unsupported-fields.ts';
+
+/** Defaults and encryption make an item at most this many times as large. */
+const STORED_SIZE_MAX_RATIO = 4;
 
 export interface Admission {
   /** The change to propose. Its author and preconditions may still be set. */
@@ -31,14 +37,15 @@ export interface Admission {
 
 /**
  * Throws INVALID_CONFIG, or CONFLICT if an older member would not understand the change. Planning is slow for a large
- * configuration, so without `needsPlan` it is skipped unless the change may have certificates or secrets.
+ * configuration, so without `needsPlan` it is skipped unless the change may have certificates or secrets, or may
+ * exceed the size limit.
  */
 export async function admit(host: ClusterHost, sealing: Sealing, given: Draft, needsPlan = false): Promise<Admission> {
   // The change may refer to a revision or a secret that was just stored through another node.
   const isRollback = given.type === 'config.rollback';
   if (isRollback) await host.read('linearizable');
   const draft = markAdmitted(sealAndCheck(host.state, sealing, given));
-  if (!needsPlan && mayHaveSecrets(draft)) await host.read('linearizable');
+  if (!needsPlan && (mayHaveSecrets(draft) || mayExceedSize(host.state, draft))) await host.read('linearizable');
   else if (!needsPlan && !isRollback && !hasCertificates(draft)) return { draft, plan: null };
   const planned = planConfigCommand(host.state, commandOf(withoutConditions(draft)));
   // A retried rollback may have succeeded, and its revision may have left the history since.
@@ -50,6 +57,7 @@ export async function admit(host: ClusterHost, sealing: Sealing, given: Draft, n
     const { code, message, details } = mismatch?.ok === false ? mismatch : planned;
     throw new FlotillaError(code, message, { details });
   }
+  refuseGrowth(host.state, given, planned.plan);
   await checkPlan(host.state, sealing, planned.plan, false);
   return { draft, plan: planned.plan };
 }
@@ -61,6 +69,7 @@ export async function preview(host: ClusterHost, sealing: Sealing, given: Draft)
   if (ifMatch !== undefined && ifMatch !== revision) throw revisionMismatch(revision);
   const planned = previewConfigCommand(host.state, commandOf(sealAndCheck(host.state, sealing, given)));
   if (!planned.ok) throw new FlotillaError(planned.code, planned.message, { details: planned.details });
+  refuseGrowth(host.state, given, planned.plan);
   // Warnings about unchanged certificates are useful too, as long as there are few.
   const found = await checkPlan(host.state, sealing, planned.plan, !host.hasLargeConfig);
   const { changed, created, summary, diff } = planned;
@@ -74,12 +83,30 @@ export async function preview(host: ClusterHost, sealing: Sealing, given: Draft)
 }
 
 function sealAndCheck(state: ReadonlyState, sealing: Sealing, given: Draft): Draft {
+  refuseLargeInput(state, contentOf(given));
   const draft = sealDraft(sealing, given);
   const value = draft.type === 'config.rollback' ? readRollback(state, draft) : contentOf(draft);
   refuseContentErrors({ kind: 'kind' in draft ? draft.kind : 'document', value }, () => readConfig(state));
   refuseUnsupportedFields(state, draft);
   refuseDnsErrors(state, withoutConditions(draft));
   return draft;
+}
+
+/** Refuses a document or resource that alone exceeds the size limit, before validation adds its defaults. */
+export function refuseLargeInput(state: ReadonlyState, value: unknown): void {
+  refuseEstimate(state, sizeOf(value), largestIn(value));
+}
+
+function mayExceedSize(state: ReadonlyState, draft: Draft): boolean {
+  const content = contentOf(draft);
+  if (content === null) return false;
+  return sizeOfState(state) + STORED_SIZE_MAX_RATIO * sizeOf([content], 'pools') > limitOf(state);
+}
+
+function refuseGrowth(state: ReadonlyState, draft: Draft, plan: ConfigPlan): void {
+  // Backends must be drained and weighted whatever the size is.
+  if (draft.type !== 'backend.set')
+    refuseSize(state, sizeOfState(stateAfter(state, plan)), largestIn(contentOf(draft)));
 }
 
 function checkPlan(state: ReadonlyState, { keyring }: Sealing, plan: ConfigPlan, warnsOfAll: boolean) {

@@ -19,6 +19,7 @@ import { conditions, createsOnly, type WriteParameters } from '../../api/exchang
 import { hasLargeBody } from '../../api/long-work.ts';
 import type { Draft } from '../../host/cluster-host.ts';
 import { clusterLevel } from '../../state-machine/index.ts';
+import { refuseLargeInput } from './admission.ts';
 import { canonicalConfig } from './canonical.ts';
 import { withDefaults } from './current-defaults.ts';
 import { withLocatedDetails } from './examine.ts';
@@ -152,6 +153,7 @@ export async function replace(exchange: Exchange, body: Replacement): Promise<Wr
   const { context, request } = exchange;
   if (body.document === undefined || body.document === null)
     throw new FlotillaError('BAD_REQUEST', 'the body must be a configuration');
+  for (const document of [body.document, body.merged]) refuseLargeInput(context.host().state, document);
   const own = canonicalConfig(body.document);
   const given = body.merged ? canonicalConfig(body.merged) : undefined;
   const attempt = async () => {

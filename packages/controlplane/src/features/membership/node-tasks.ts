@@ -2,6 +2,7 @@
 import { LEVEL_OF, STALLED_REASON, STOPPING_REASON } from '@flotilla/shared';
 import { logFailure, type Logger } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../../host/cluster-host.ts';
+import { ownMemoryBytes } from '../../host/size-limit.ts';
 import { REASONS_MAX_COUNT } from '../../limits.ts';
 import type { NodeServices } from '../../node/feature.ts';
 import type { Member } from '../../node/member.ts';
@@ -25,7 +26,8 @@ export async function announceMember({ settings, identity }: NodeServices, membe
     ? { callKey: identity.publicKey, publicAddresses: announcedAddresses(settings, host.state) }
     : {};
   const zone = settings.zone && clusterLevel(host.state) >= LEVEL_OF.voters ? { zone: settings.zone } : {};
-  const wanted = { id: host.nodeId, replica: host.raft.replica, ...facts, ...newerFields, ...zone };
+  const memory = clusterLevel(host.state) >= LEVEL_OF.memberMemory ? { memoryBytes: ownMemoryBytes() } : {};
+  const wanted = { id: host.nodeId, replica: host.raft.replica, ...facts, ...newerFields, ...zone, ...memory };
   const row = host.state.members.get(host.nodeId);
   if (row !== undefined && sameFacts(row, wanted)) return;
   await host.proposeOwn({ type: 'member.announce', ...wanted });
@@ -70,7 +72,7 @@ export function stallReporter({ status, log }: NodeServices, { host, work }: Mem
 }
 
 function sameFacts(row: Announcement, wanted: Announcement): boolean {
-  const fields = ['replica', 'raft', 'api', 'version', 'featureLevel', 'callKey', 'zone'] as const;
+  const fields = ['replica', 'raft', 'api', 'version', 'featureLevel', 'callKey', 'zone', 'memoryBytes'] as const;
   return (
     fields.every((field) => row[field] === wanted[field]) &&
     String(row.publicAddresses) === String(wanted.publicAddresses)

@@ -4,10 +4,12 @@
  */
 import { allocateMemoryReports, countOpenItems, MEMORY_PRESSURES } from '@flotilla/shared';
 import { alignedInterval, readMemory } from '@flotilla/shared/runtime';
+import { ownMemoryBytes } from '../../host/size-limit.ts';
 import { family, type Sample } from '../../metrics/exposition.ts';
 import { gauge } from '../../metrics/node-families.ts';
 import type { Feature } from '../../node/feature.ts';
 import type { Finding } from '../../node/finding.ts';
+import { garbageCollector } from './garbage.ts';
 
 /** A proxy thread keeps each step for longer than this. */
 const POLL_MS = 500;
@@ -29,7 +31,9 @@ export const memory: Feature = ({ publisher, links, log }) => {
   const read = () => readMemory(() => countOpenItems(links.memory));
   const seconds = STEPS.map(() => 0);
   let step = 0;
+  const collectGarbage = garbageCollector(ownMemoryBytes());
   const close = alignedInterval(POLL_MS, () => {
+    collectGarbage();
     const previous = step;
     step = Math.max(0, ...reports.steps);
     for (let at = 0; at < step; at++) seconds[at] = (seconds[at] ?? 0) + POLL_MS / 1_000;

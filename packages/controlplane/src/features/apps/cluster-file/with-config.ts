@@ -19,6 +19,7 @@ import { previewDelta } from '../planning/leftovers.ts';
 import { itemsOfDocument, locator } from '../input/locate.ts';
 import { within } from '../input/file-paths.ts';
 import { type Proposal, proposeApps } from '../planning/proposal.ts';
+import { refuseGrowth } from '../planning/size.ts';
 import { keyOf, liveApp, namesIn } from '../state/rows.ts';
 import type { Options, Wish } from '../planning/target.ts';
 
@@ -74,6 +75,7 @@ export function proposeWithConfig(
     removed: { listeners: spared('listeners'), pools: spared('pools'), certificates: spared('certificates') },
   };
   const result = previewDelta(base, delta).after;
+  refuseGrowth(state, result, proposal);
   const certificates = readList(result, 'certificates').map((item) =>
     item.keyPem !== '' && item.keyPem === state.certificates.get(item.name)?.keyPem
       ? { ...item, keyPem: KEPT_KEY }

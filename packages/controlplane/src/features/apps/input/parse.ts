@@ -8,6 +8,7 @@ import {
   expandApp,
   isAddress,
   rulesOf,
+  sizeErrors,
   validateApp,
 } from '@flotilla/shared/apps';
 import { routeFindings } from '@flotilla/shared/runtime';
@@ -32,7 +33,8 @@ export const distinct = (details: readonly ErrorDetail[]): ErrorDetail[] => [
   ...new Map(details.map((detail) => [`${detail.path} ${detail.message}`, detail])).values(),
 ];
 
-export function parseApp(given: unknown): Validated<ParsedApp> {
+/** `count` is called before anything is expanded, and throws if the app is too large for the cluster. */
+export function parseApp(given: unknown, count?: (app: App) => void): Validated<ParsedApp> {
   if (!isObject(given)) return { ok: false, errors: [{ path: '', message: 'must be an app, with app and hosts' }] };
   const { value, errors: refused } = canonicalize(AppSchema, given);
   const { listener } = value as App;
@@ -45,6 +47,9 @@ export function parseApp(given: unknown): Validated<ParsedApp> {
   // Validation would quote such a value, which may be a password or a private key.
   const others = validated.ok ? [] : validated.errors.filter(({ path }) => !content.some((e) => e.path === path));
   if (!validated.ok || content.length > 0) return { ok: false, errors: distinct([...content, ...others]) };
+  const oversized = [...sizeErrors(validated.value)];
+  if (oversized.length > 0) return { ok: false, errors: oversized };
+  count?.(validated.value);
   return checkRelations(validated.value);
 }
 

@@ -54,6 +54,7 @@ export const membershipState: StateFeature<MembershipFeatureCommand, object> = {
           Type.Optional(Type.Array(textField, { maxItems: PUBLIC_ADDRESSES_MAX_COUNT })),
         ),
         zone: since(LEVEL_OF.voters, Type.Optional(textField)),
+        memoryBytes: since(LEVEL_OF.memberMemory, Type.Optional(countField)),
       }),
       apply: applyAnnounce,
     },

@@ -33,7 +33,7 @@ import { healingRecord, healingObstacle } from './healing.ts';
 
 export function applyAnnounce(context: Context, command: MemberAnnounce): CommandResult {
   const { state, timeMs } = context;
-  const { id, replica, raft, api, version, featureLevel, callKey, publicAddresses, zone } = command;
+  const { id, replica, raft, api, version, featureLevel, callKey, publicAddresses, zone, memoryBytes } = command;
   if (!replica.startsWith(`${id}#`) || replica.length === id.length + 1) {
     return refuse(context, 'BAD_REQUEST', `replica must be "${id}#" and an incarnation, is "${replica}"`);
   }
@@ -60,6 +60,7 @@ export function applyAnnounce(context: Context, command: MemberAnnounce): Comman
     ...(callKey === undefined ? {} : { callKey }),
     ...(publicAddresses === undefined ? {} : { publicAddresses }),
     ...(zone === undefined ? {} : { zone }),
+    ...(memoryBytes === undefined ? {} : { memoryBytes }),
     announcedMs: timeMs,
     ready: before !== undefined && !isNewReplica && before.ready,
     reasons: before === undefined || isNewReplica ? ['starting'] : before.reasons,

@@ -1,0 +1,104 @@
+/**
+ * Keeps the configuration small enough for the memory of the smallest member. Only the node that proposes a write checks
+ * this, so a stored configuration always loads. A write that does not enlarge the configuration is always accepted.
+ */
+import { type ErrorDetail, FlotillaError } from '@flotilla/shared';
+import { readMemory } from '@flotilla/shared/runtime';
+import { ITEM_BYTES, largestField, sizeLimitBytes, sizeOf } from '@flotilla/shared/schema';
+import type { ReadonlyState } from '../state-machine/index.ts';
+
+const MIB = 1_048_576;
+/** The size of a file is only an estimate of its stored size, so a write near the limit is planned and measured exactly. */
+const ESTIMATE_RATIO = 0.9;
+const BODY_RATIO = 4;
+/** How many versions of an app are kept. */
+const VERSIONS_COUNT = 6;
+
+type Versions = readonly { readonly app: string; readonly expansion: string }[];
+
+let ownBytes: number | undefined;
+
+/** The memory limit of this process, which is read once. */
+export const ownMemoryBytes = (): number => (ownBytes ??= readMemory().limitBytes);
+
+/** Members announce their memory since feature level 12. Until then, this node stands for all. */
+function smallestMember({ members }: ReadonlyState): { readonly name: string; readonly memoryBytes: number } {
+  let smallest = { name: 'this node', memoryBytes: ownMemoryBytes() };
+  for (const [id, { memoryBytes = Infinity }] of members.entries())
+    if (memoryBytes <= smallest.memoryBytes) smallest = { name: `node ${id}`, memoryBytes };
+  return smallest;
+}
+
+export const limitOf = (state: ReadonlyState): number => sizeLimitBytes(smallestMember(state).memoryBytes);
+
+/** The length that the body of a request may have. It can hold a configuration twice, and with indentation. */
+export const bodyMaxBytesOf = (state: ReadonlyState): number =>
+  Math.floor(BODY_RATIO * Math.max(limitOf(state), sizeOfState(state)));
+
+const rowSizes = new WeakMap<object, number>();
+
+function sizeOfRows(table: { entries(): Iterable<readonly [string, object]> }, itemBytes = 0): number {
+  let bytes = 0;
+  for (const [, row] of table.entries()) bytes += itemBytes + rowSizes.getOrInsertComputed(row, () => sizeOf(row));
+  return bytes;
+}
+
+/**
+ * An app's versions count like one of average length, but at least like the newest. Applying a file of the same size
+ * therefore never enlarges the configuration, although it adds a version.
+ */
+export function sizeOfVersions(versions: Versions): number {
+  const lengths = versions.slice(0, VERSIONS_COUNT).map(({ app, expansion }) => app.length + expansion.length);
+  return Math.max(lengths[0] ?? 0, lengths.reduce((sum, length) => sum + length, 0) / VERSIONS_COUNT);
+}
+
+/** Includes what providers have added, and the versions of apps. */
+export function sizeOfState(state: ReadonlyState): number {
+  let bytes = sizeOfRows(state.listeners) + sizeOfRows(state.certificates) + sizeOfRows(state.secrets);
+  bytes += sizeOfRows(state.steering) + sizeOfRows(state.providedRoutes, ITEM_BYTES.routes);
+  bytes += sizeOfRows(state.pools, ITEM_BYTES.pools) + sizeOfRows(state.backends);
+  // A listed backend is counted as an entry of its pool's row.
+  for (const [, { discovered }] of state.backends.entries()) if (discovered) bytes += ITEM_BYTES.backends;
+  for (const [, { versions }] of state.apps.entries()) bytes += sizeOfVersions(versions);
+  return bytes;
+}
+
+/** Returns the field of a write that contributes most to its size. */
+export type Cause = () => ErrorDetail;
+
+export const largestIn =
+  (value: unknown): Cause =>
+  () => ({ path: largestField(value), message: 'is the largest part of this change' });
+
+/** Throws INVALID_CONFIG if a write would enlarge the configuration to `bytes`, and that is above the limit. */
+export function refuseSize(state: ReadonlyState, bytes: number, cause: Cause): void {
+  if (bytes > limitOf(state) && bytes > sizeOfState(state)) throw tooLarge(state, bytes, cause());
+}
+
+/** Like `refuseSize`, for a size that was estimated from a file. */
+export function refuseEstimate(state: ReadonlyState, bytes: number, cause: Cause): void {
+  const leastBytes = bytes * ESTIMATE_RATIO;
+  if (leastBytes > limitOf(state) && leastBytes > sizeOfState(state)) throw tooLarge(state, bytes, cause());
+}
+
+function describeLimit(state: ReadonlyState): string {
+  const { name, memoryBytes } = smallestMember(state);
+  return `the limit is ${inMiB(sizeLimitBytes(memoryBytes))}, because ${name} has ${inMiB(memoryBytes)} of memory`;
+}
+
+const SIZE_HINT = 'Make the configuration smaller, or give the nodes more memory: see docs/memory.md.';
+
+const inMiB = (bytes: number): string => `${Number((bytes / MIB).toFixed(2))} MiB`;
+
+/** `what` is the part of a request that exceeds `bodyMaxBytesOf`. */
+export const bodyTooLarge = (state: ReadonlyState, what: string): FlotillaError =>
+  new FlotillaError('TOO_LARGE', `${what} is far larger than the configuration may be; ${describeLimit(state)}`, {
+    hint: SIZE_HINT,
+  });
+
+function tooLarge(state: ReadonlyState, bytes: number, { path, message }: ErrorDetail): FlotillaError {
+  return new FlotillaError('INVALID_CONFIG', 'the configuration would be too large; nothing was changed', {
+    details: [{ path, message: `${message}. The configuration would have ${inMiB(bytes)}; ${describeLimit(state)}` }],
+    hint: SIZE_HINT,
+  });
+}
