@@ -1,0 +1,121 @@
+/** Tests the size limit of the configuration: its estimates, whose memory counts, and what is accepted above it. */
+import type { FlotillaError } from '@flotilla/shared';
+import { type App, measureApp } from '@flotilla/shared/apps';
+import { sizeLimitBytes, sizeOf } from '@flotilla/shared/schema';
+import { seeds } from '@flotilla/shared/testing';
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import { limitOf, refuseEstimate, sizeOfState } from '../../host/size-limit.ts';
+import { planDeltaRows, readConfig, stateAfter } from '../configuration/state/index.ts';
+import { parseApp } from './input/parse.ts';
+import { refuseEstimatedGrowth, refuseGrowth } from './planning/size.ts';
+import { AppLog } from './testing/app-log.ts';
+
+const MIB = 1_048_576;
+const range = <T>(length: number, make: (at: number) => T): T[] => Array.from({ length }, (_, at) => make(at));
+
+function appOf(hostsCount: number, routesCount: number, header = 'a'): App {
+  return {
+    app: 'shop',
+    hosts: range(hostsCount, (at) => `shop${at}.test`),
+    plainHttp: true,
+    backends: [{ id: 'b1', address: '10.0.0.1:80' }],
+    filters: [{ type: 'headers', response: { set: { 'X-A': header } } }],
+    routes: range(routesCount, (at) => ({ match: { pathPrefix: `/p${at}` } })),
+  } as App;
+}
+
+/** An app whose header is copied to 10 routes of each host, which makes about 80 KB per host. */
+const heavyApp = (hostsCount: number, letter = 'a'): App => appOf(hostsCount, 9, letter.repeat(4_000));
+
+function announce(log: AppLog, id: string, memoryMiB: number): void {
+  const { replica, raft, api, version, featureLevel } = log.state.members.get(id)!;
+  log.must({ type: 'member.announce', id, replica, raft, api, version, featureLevel, memoryBytes: memoryMiB * MIB });
+}
+
+function checkExactly(log: AppLog, app: App): void {
+  const proposal = log.propose(app);
+  const rows = planDeltaRows(log.state, proposal.delta);
+  if (!rows.ok) throw new Error(rows.message);
+  refuseGrowth(log.state, stateAfter(log.state, rows.plan), proposal);
+}
+
+function detailsOf(refuse: () => void): unknown {
+  try {
+    refuse();
+    return [];
+  } catch (error) {
+    return (error as FlotillaError).details;
+  }
+}
+
+test('refuses an app with more routes than a listener can have, and names its routes', () => {
+  expect(parseApp(appOf(100, 500))).toEqual({
+    ok: false,
+    errors: [{ path: 'routes', message: expect.stringMatching(/100 hosts, which makes 50100 routes.*at most 25000/) }],
+  });
+});
+
+test('refuses an app for the member with the least memory, and names the member and the field', () => {
+  const log = new AppLog();
+  log.join('n2');
+  announce(log, 'n1', 1_024);
+  const app = heavyApp(50);
+  const estimate = () => refuseEstimatedGrowth(log.state, [{ app, prefix: '' }]);
+  expect(detailsOf(estimate)).toEqual([]);
+  announce(log, 'n2', 256);
+  const message = expect.stringMatching(/500 routes.*the limit is 3.2 MiB, because node n2 has 256 MiB/);
+  expect(detailsOf(estimate)).toEqual([{ path: 'filters', message }]);
+  expect(detailsOf(() => checkExactly(log, app))).toEqual([{ path: 'filters', message }]);
+});
+
+test('accepts changes above the limit unless they enlarge the configuration', () => {
+  const log = new AppLog();
+  log.apply(heavyApp(45));
+  announce(log, 'n1', 256);
+  expect(sizeOfState(log.state)).toBeGreaterThan(limitOf(log.state));
+  for (const app of [heavyApp(45, 'b'), heavyApp(44, 'c')]) {
+    refuseEstimatedGrowth(log.state, [{ app, prefix: '' }]);
+    checkExactly(log, app);
+    log.apply(app);
+  }
+  expect(() => checkExactly(log, heavyApp(45))).toThrow('too large');
+});
+
+test('accepts the complete form of a configuration that is above the limit', () => {
+  const log = new AppLog();
+  log.applyCluster({
+    listeners: [{ name: 'web', port: 80, protocol: 'http', routes: range(2_000, (at) => ({ pool: `p${at}` })) }],
+    pools: range(2_000, (at) => ({ name: `p${at}`, backends: ['10.0.0.1:80'] })),
+  });
+  announce(log, 'n1', 256);
+  expect(sizeOfState(log.state)).toBeGreaterThan(limitOf(log.state));
+  const cause = () => ({ path: '', message: '' });
+  expect(detailsOf(() => refuseEstimate(log.state, sizeOf(readConfig(log.state)), cause))).toEqual([]);
+});
+
+test.for(seeds(1))('estimates the size of an app from below, and within a factor of two (seed %i)', (seed) => {
+  const shapes = fc.tuple(fc.integer({ min: 1, max: 8 }), fc.nat(12), fc.integer({ min: 1, max: 4_000 }));
+  const property = fc.property(shapes, ([hostsCount, routesCount, chars]) => {
+    const [log, app] = [new AppLog(), appOf(hostsCount, routesCount, 'x'.repeat(chars))];
+    log.apply(app);
+    expect(sizeOfState(log.state) / measureApp(app).bytes).toSatisfy((ratio: number) => ratio >= 1 && ratio < 2);
+  });
+  fc.assert(property, { seed, numRuns: 15 });
+});
+
+test('keeps less history if a member is small, but always the newest revision', () => {
+  const revisionsWith = (memoryMiB: number): number => {
+    const log = new AppLog();
+    announce(log, 'n1', memoryMiB);
+    for (const letter of 'abc') log.apply(heavyApp(55, letter));
+    return log.state.history.size;
+  };
+  expect([4_096, 256].map(revisionsWith)).toEqual([3, 1]);
+});
+
+test('has the limits that the manual lists', () => {
+  expect([128, 256, 512, 1_024, 4_096].map((mib) => sizeLimitBytes(mib * MIB) / MIB)).toEqual([
+    3.2, 3.2, 16, 41.6, 195.2,
+  ]);
+});
