@@ -94,15 +94,18 @@ test('accepts the complete form of a configuration that is above the limit', () 
   expect(detailsOf(() => refuseEstimate(log.state, sizeOf(readConfig(log.state)), cause))).toEqual([]);
 });
 
-test.for(seeds(1))('estimates the size of an app from below, and within a factor of two (seed %i)', (seed) => {
-  const shapes = fc.tuple(fc.integer({ min: 1, max: 8 }), fc.nat(12), fc.integer({ min: 1, max: 4_000 }));
-  const property = fc.property(shapes, ([hostsCount, routesCount, chars]) => {
-    const [log, app] = [new AppLog(), appOf(hostsCount, routesCount, 'x'.repeat(chars))];
-    log.apply(app);
-    expect(sizeOfState(log.state) / measureApp(app).bytes).toSatisfy((ratio: number) => ratio >= 1 && ratio < 2);
-  });
-  fc.assert(property, { seed, numRuns: 15 });
-});
+test.for(seeds({ few: 1, many: 20 }))(
+  'estimates the size of an app from below, and within a factor of two (seed %i)',
+  (seed) => {
+    const shapes = fc.tuple(fc.integer({ min: 1, max: 8 }), fc.nat(12), fc.integer({ min: 1, max: 4_000 }));
+    const property = fc.property(shapes, ([hostsCount, routesCount, chars]) => {
+      const [log, app] = [new AppLog(), appOf(hostsCount, routesCount, 'x'.repeat(chars))];
+      log.apply(app);
+      expect(sizeOfState(log.state) / measureApp(app).bytes).toSatisfy((ratio: number) => ratio >= 1 && ratio < 2);
+    });
+    fc.assert(property, { seed, numRuns: 15 });
+  },
+);
 
 test('keeps less history if a member is small, but always the newest revision', () => {
   const revisionsWith = (memoryMiB: number): number => {
