@@ -71,7 +71,7 @@ test.for([
     await waitFor('the refusals', () => accepted().length === 67);
     expect(new Set(await Promise.all(accepted().map(statusOf)))).toEqual(new Set(['200']));
     child.stdin.write('\n');
-    const { errors, freeCount } = JSON.parse((await lines.next()).value);
+    const { errors, freeCount } = JSON.parse(String((await lines.next()).value));
     expect(errors).toEqual([['web', 'max-open-files', CLIENTS_COUNT - 67]]);
     expect(freeCount).toBeGreaterThanOrEqual(64);
 

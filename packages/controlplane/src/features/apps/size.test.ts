@@ -15,14 +15,15 @@ const MIB = 1_048_576;
 const range = <T>(length: number, make: (at: number) => T): T[] => Array.from({ length }, (_, at) => make(at));
 
 function appOf(hostsCount: number, routesCount: number, header = 'a'): App {
+  const filter = { type: 'headers', response: { set: { 'X-A': header } } };
   return {
     app: 'shop',
     hosts: range(hostsCount, (at) => `shop${at}.test`),
     plainHttp: true,
     backends: [{ id: 'b1', address: '10.0.0.1:80' }],
-    filters: [{ type: 'headers', response: { set: { 'X-A': header } } }],
+    filters: [filter],
     routes: range(routesCount, (at) => ({ match: { pathPrefix: `/p${at}` } })),
-  } as App;
+  };
 }
 
 /** An app whose header is copied to 10 routes of each host, which makes about 80 KB per host. */
