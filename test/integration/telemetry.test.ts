@@ -179,6 +179,16 @@ it('logs one JSON line per request from the proxy thread that served it', async 
   expect(Number.isNaN(Date.parse(seen[0]?.time ?? ''))).toBe(false);
 });
 
+it('counts the headers that it drops for their underscores, and logs a name once', async () => {
+  const node = cluster.node('n1');
+  for (const name of ['Api_Key', 'API_KEY', 'Last_One'])
+    await (await fetch(`http://127.0.0.1:${node.webPort + 1}/`, { headers: { [name]: '1' } })).text();
+  const metric = 'flotilla_underscore_headers_dropped_total{listener="logged"} 3\n';
+  await waitFor('the metric', async () => (await node.call('GET', '/metrics')).body.includes(metric));
+  await node.process.waitForOutput(/"header":"last_one"/);
+  expect(node.process.output.match(/"header":"api_key"/g)).toHaveLength(1);
+});
+
 it('keeps writing the access log after the control thread crashes', async () => {
   expectIncidents('crash');
   const node = cluster.node('n1');

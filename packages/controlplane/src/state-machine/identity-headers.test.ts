@@ -1,7 +1,7 @@
 /** Tests which pools get a list of identity headers that clients must not send. */
 import { expect, it } from 'vitest';
 import { compileRouting } from './routing.ts';
-import { TestLog } from './testing/log.ts';
+import { sampleDocument, TestLog } from './testing/log.ts';
 
 const LOGIN = { type: 'forward-auth', pool: 'auth', path: '/', copyHeaders: ['X_User', 'Authorization', 'Cookie'] };
 const SECOND = { type: 'forward-auth', pool: 'second', path: '/', copyHeaders: [] };
@@ -42,4 +42,25 @@ it.each<[string, object, string[]]>([
   expect(marked.map(({ name, identityHeaders }) => [name, identityHeaders])).toEqual(
     expected.map((name) => [name, ['x-user']]),
   );
+});
+
+it('marks the pools of a provider whose route has a login', () => {
+  const log = new TestLog();
+  log.join('n1');
+  log.run({ type: 'config.replace', document: sampleDocument(1) });
+  const item = (kind: 'pool' | 'endpoints' | 'route', value: object) =>
+    ({ kind, name: 'shop', object: 'container shop', value, fingerprint: '1' }) as const;
+  const route = { match: { host: 'shop.test' }, pool: 'shop', filters: [{ ...LOGIN, pool: 'api' }] };
+  const put = [
+    item('pool', {}),
+    item('endpoints', [{ address: '10.0.0.1:80', state: 'ready' }]),
+    item('route', { listener: 'web', order: '1', route }),
+  ];
+  expect(log.run({ type: 'provider.update', provider: 'docker', node: 'n1', put, remove: [] })).toMatchObject({
+    ok: true,
+  });
+  expect(compileRouting(log.state).pools).toMatchObject([
+    { name: 'api', identityHeaders: ['x-user'] },
+    { name: 'shop', identityHeaders: ['x-user'] },
+  ]);
 });

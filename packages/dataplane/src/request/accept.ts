@@ -2,7 +2,7 @@
 import { LOOP_MAX_HOPS } from '../limits.ts';
 import { ERROR } from '../message/errors.ts';
 import { trimBlanks } from '../message/field-lists.ts';
-import { fieldOf } from '../message/field.ts';
+import { type Field, fieldOf } from '../message/field.ts';
 import { forgedMask } from '../message/forged-fields.ts';
 import type { RequestHead } from '../message/head.ts';
 import { hostName } from '../message/host.ts';
@@ -23,9 +23,10 @@ const UNKNOWN_CLIENT = '0.0.0.0';
 export function accept(exchange: Exchange): Reply | null {
   const { head, listener, client, engine } = exchange;
   exchange.trusted = listener.trustsProxy(client.remoteAddress);
+  const received = head.fields;
   const forged = forgedMask(exchange.trusted);
   // The head itself is edited, so that conditions, filters and the backend all see the same fields.
-  if ((head.possibleIds & forged) !== 0) head.fields = withoutFields(head.fields, [], forged);
+  if ((head.possibleIds & forged) !== 0) head.fields = withoutFields(received, [], forged);
   exchange.clientIp = client.remoteAddress;
   if (exchange.trusted) resolveClientIp(exchange);
   if (isBlockedBehindProxy(exchange)) return errorReply(ERROR.blocked);
@@ -34,7 +35,7 @@ export function accept(exchange: Exchange): Reply | null {
     return errorReply(ERROR.misdirected);
   const shedRatio = engine.context.shedRatio();
   if (shedRatio > 0 && engine.context.random() < shedRatio) return errorReply(ERROR.overload);
-  if (head.maxForwards === 0) return maxForwardsReply(head);
+  if (head.maxForwards === 0) return maxForwardsReply(head, received);
   if (isLoop(exchange)) return errorReply(ERROR.loop);
   startTrace(exchange);
   exchange.upgradeRequested = mayUpgrade(head);
@@ -56,10 +57,10 @@ function resolveClientIp(exchange: Exchange): void {
 }
 
 /** Responds to an OPTIONS or TRACE request whose Max-Forwards is 0 (RFC 9110 §7.6.2). */
-function maxForwardsReply(head: RequestHead): Reply {
+function maxForwardsReply(head: RequestHead, received: readonly Field[]): Reply {
   if (head.method === 'OPTIONS') return { status: 200, reason: '', fields: ALLOW, body: '' };
   let body = `${head.method} ${head.target} HTTP/1.${head.minorVersion}\r\n`;
-  for (const field of head.fields) if (!PRIVATE_FIELDS.some((name) => field.isNamed(name))) body += field.line;
+  for (const field of received) if (!PRIVATE_FIELDS.some((name) => field.isNamed(name))) body += field.line;
   return { status: 200, reason: '', fields: [fieldOf('Content-Type', 'message/http')], body: `${body}\r\n` };
 }
 
