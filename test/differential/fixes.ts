@@ -33,8 +33,6 @@ const FIXES: readonly Fix[] = [
     receiver: 'backend',
     hides: /(?<=\nx-real-ip: )(?!(203\.0\.113\.\d|127\.0\.0\.1|2001:db8::1)\r).*/gi,
   },
-  // Not even a trusted proxy can send X-Forwarded-Client-Cert.
-  { applies: (_, { isTrusted }) => isTrusted, receiver: 'backend', hides: /^x-forwarded-client-cert:.*\r\n/gim },
   // Only HTTP/2 clients get Early Hints.
   { applies: (_, { client }) => client === 1, receiver: 'client', hides: /HTTP\/1\.1 103[^]*?\r\n\r\n/g },
   // A value from a template is sent without surrounding white space, which receivers ignore.
@@ -90,3 +88,10 @@ export function withoutFixes(received: Received, item: Case, setup: Setup): Rece
     if (applies(item, setup)) result[receiver] = result[receiver].replace(hides, '');
   return result;
 }
+
+/**
+ * Release 0.4.0 forwarded a trusted proxy's X-Forwarded-Client-Cert. Hiding that line is not enough, because it also changes
+ * the order in which the backend's requests are sorted.
+ */
+export const isForgedCertificate = ({ requests }: Case, { isTrusted }: Setup): boolean =>
+  isTrusted && /x-forwarded-client-cert/i.test(JSON.stringify(requests));
