@@ -96,12 +96,13 @@ it('gives the current defaults to apps, single pools and patches, but not to the
   const { revision } = await call('PUT', '/v1/apps/shop', app);
   await upgrade();
   const shop = () => call('GET', '/v1/pools/shop');
-  expect(await shop()).toMatchObject({ ...PREVIOUS, health: {} });
+  const previous = { ...PREVIOUS, health: CURRENT.health };
+  expect(await shop()).toMatchObject(previous);
   expect(await call('PUT', '/v1/apps/shop', app)).toMatchObject({ changed: true });
   expect(await shop()).toMatchObject(CURRENT);
   expect(await call('PUT', '/v1/apps/shop', app)).toMatchObject({ changed: false });
   await call('POST', '/v1/apps/shop/rollback', { revision });
-  expect(await shop()).toMatchObject({ ...PREVIOUS, health: {} });
+  expect(await shop()).toMatchObject(previous);
 
   await call('PUT', '/v1/pools/single', OPEN);
   await call('PUT', '/v1/pools/patched', {});

@@ -31,7 +31,7 @@ it.each<[object, string[], object]>([
   [{}, ['tcp', 'http'], LENIENT],
   [{ protocol: 'http' }, ['tcp'], LENIENT],
   [{ expectBody: 'ok' }, ['tcp'], LENIENT],
-  [{ otherRoleStatus: [429] }, [], { expectStatus: expect.not.arrayContaining([429]) }],
+  [{ otherRoleStatus: [429] }, [], { expectStatus: ALIVE_STATUSES.filter((status) => status !== 429) }],
   [{ path: '/ready' }, ['tcp'], { protocol: 'http', expectStatus: [200] }],
   [{ expectStatus: [204] }, ['tcp'], { protocol: 'http', expectStatus: [204] }],
   [{ protocol: 'redis' }, ['tcp'], { protocol: 'redis' }],
