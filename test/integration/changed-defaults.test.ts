@@ -77,7 +77,7 @@ it('keeps the defaults of a stored pool until its file is applied again, and in 
   expect(await call('PUT', '/v1/pools/api', await pool())).toMatchObject({ changed: false });
   expect(await call('PATCH', '/v1/pools/api', { failOpen: false })).toMatchObject({ changed: false });
 
-  // If the new statuses counted as an edit of the file, they would conflict with these.
+  // If the new statuses counted as an edit of the file, the merge would change these.
   const { revision } = await call('PATCH', '/v1/pools/other', { health: { expectStatus: [204] } });
   const plan = await run(1, 'diff', file);
   for (const field of ['expectStatus', 'maxConnectionsScope', 'removeAfterMs']) expect(plan).toContain(field);
