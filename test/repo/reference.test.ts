@@ -49,7 +49,7 @@ test('documents exactly the error reasons that the proxy reports', () => {
     /\bchallenge\(\d+, '([a-z0-9-]+)'/g,
     /\bCLIENT_DENIED = '([a-z0-9-]+)'/g,
     /'(cors-[a-z]+-denied)'/g,
-    /#(?:fail|reject)\((?:socket, )?'([a-z0-9-]+)'/g,
+    /#(?:fail|reject|refuse)\((?:socket, )?'([a-z0-9-]+)'/g,
   ];
   compare('Errors towards clients', found('packages/dataplane/src', ...literals));
 });

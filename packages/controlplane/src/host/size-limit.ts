@@ -5,16 +5,12 @@
 import { type ErrorDetail, FlotillaError } from '@flotilla/shared';
 import { readMemory } from '@flotilla/shared/runtime';
 import { ITEM_BYTES, largestField, sizeLimitBytes, sizeOf } from '@flotilla/shared/schema';
-import type { ReadonlyState } from '../state-machine/index.ts';
+import { callHooks, type ReadonlyState } from '../state-machine/index.ts';
 
 const MIB = 1_048_576;
 /** The size of a file is only an estimate of its stored size, so a write near the limit is planned and measured exactly. */
 const ESTIMATE_RATIO = 0.9;
 const BODY_RATIO = 4;
-/** How many versions of an app are kept. */
-const VERSIONS_COUNT = 6;
-
-type Versions = readonly { readonly app: string; readonly expansion: string }[];
 
 let ownBytes: number | undefined;
 
@@ -43,15 +39,6 @@ function sizeOfRows(table: { entries(): Iterable<readonly [string, object]> }, i
   return bytes;
 }
 
-/**
- * An app's versions count like one of average length, but at least like the newest. Applying a file of the same size
- * therefore never enlarges the configuration, although it adds a version.
- */
-export function sizeOfVersions(versions: Versions): number {
-  const lengths = versions.slice(0, VERSIONS_COUNT).map(({ app, expansion }) => app.length + expansion.length);
-  return Math.max(lengths[0] ?? 0, lengths.reduce((sum, length) => sum + length, 0) / VERSIONS_COUNT);
-}
-
 /** Includes what providers have added, and the versions of apps. */
 export function sizeOfState(state: ReadonlyState): number {
   let bytes = sizeOfRows(state.listeners) + sizeOfRows(state.certificates) + sizeOfRows(state.secrets);
@@ -59,7 +46,7 @@ export function sizeOfState(state: ReadonlyState): number {
   bytes += sizeOfRows(state.pools, ITEM_BYTES.pools) + sizeOfRows(state.backends);
   // A listed backend is counted as an entry of its pool's row.
   for (const [, { discovered }] of state.backends.entries()) if (discovered) bytes += ITEM_BYTES.backends;
-  for (const [, { versions }] of state.apps.entries()) bytes += sizeOfVersions(versions);
+  for (const ofFeature of callHooks(state, 'configurationBytes', state)) bytes += ofFeature;
   return bytes;
 }
 

@@ -64,6 +64,8 @@ export interface StateHooks {
   readonly hasSecretSessions?: (state: ReadonlyState, pool: string) => boolean;
   /** The rows of the audit trail that the feature keeps in a table of its own. */
   readonly auditRows?: (state: ReadonlyState) => readonly AuditRow[];
+  /** What the feature's tables add to the size of the configuration. See `host/size-limit.ts`. */
+  readonly configurationBytes?: (state: ReadonlyState) => number;
   /** The feature's own fields of a routing snapshot. Set `changes.routingPart` to publish them again. */
   readonly routingPart?: (state: ReadonlyState) => Partial<RoutingSnapshot>;
 }

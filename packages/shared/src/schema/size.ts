@@ -15,7 +15,7 @@ const FIELD_NAME_MAX_CHARS = 32;
 
 /** The smallest supported node, and the part of it that a node needs for itself and for some traffic. */
 const MEMORY_MIN_BYTES = 256 * MIB;
-const MEMORY_BASE_BYTES = 192 * MIB;
+const MEMORY_BASE_BYTES = 216 * MIB;
 /** A change exists as a request, a plan, a log entry, a row, its history, and a routing table, all at the same time. */
 const MEMORY_PER_BYTE = 20;
 

@@ -65,29 +65,29 @@ test('refuses an app for the member with the least memory, and names the member 
   const estimate = () => refuseEstimatedGrowth(log.state, [{ app, prefix: '' }]);
   expect(detailsOf(estimate)).toEqual([]);
   announce(log, 'n2', 256);
-  const message = expect.stringMatching(/500 routes.*the limit is 3.2 MiB, because node n2 has 256 MiB/);
+  const message = expect.stringMatching(/500 routes.*the limit is 2 MiB, because node n2 has 256 MiB/);
   expect(detailsOf(estimate)).toEqual([{ path: 'filters', message }]);
   expect(detailsOf(() => checkExactly(log, app))).toEqual([{ path: 'filters', message }]);
 });
 
 test('accepts changes above the limit unless they enlarge the configuration', () => {
   const log = new AppLog();
-  log.apply(heavyApp(45));
+  log.apply(heavyApp(30));
   announce(log, 'n1', 256);
   expect(sizeOfState(log.state)).toBeGreaterThan(limitOf(log.state));
-  for (const app of [heavyApp(45, 'b'), heavyApp(44, 'c')]) {
+  for (const app of [heavyApp(30, 'b'), heavyApp(29, 'c')]) {
     refuseEstimatedGrowth(log.state, [{ app, prefix: '' }]);
     checkExactly(log, app);
     log.apply(app);
   }
-  expect(() => checkExactly(log, heavyApp(45))).toThrow('too large');
+  expect(() => checkExactly(log, heavyApp(30))).toThrow('too large');
 });
 
 test('accepts the complete form of a configuration that is above the limit', () => {
   const log = new AppLog();
   log.applyCluster({
-    listeners: [{ name: 'web', port: 80, protocol: 'http', routes: range(2_000, (at) => ({ pool: `p${at}` })) }],
-    pools: range(2_000, (at) => ({ name: `p${at}`, backends: ['10.0.0.1:80'] })),
+    listeners: [{ name: 'web', port: 80, protocol: 'http', routes: range(1_200, (at) => ({ pool: `p${at}` })) }],
+    pools: range(1_200, (at) => ({ name: `p${at}`, backends: ['10.0.0.1:80'] })),
   });
   announce(log, 'n1', 256);
   expect(sizeOfState(log.state)).toBeGreaterThan(limitOf(log.state));
@@ -119,7 +119,5 @@ test('keeps less history if a member is small, but always the newest revision', 
 });
 
 test('has the limits that the manual lists', () => {
-  expect([128, 256, 512, 1_024, 4_096].map((mib) => sizeLimitBytes(mib * MIB) / MIB)).toEqual([
-    3.2, 3.2, 16, 41.6, 195.2,
-  ]);
+  expect([128, 256, 512, 1_024, 4_096].map((mib) => sizeLimitBytes(mib * MIB) / MIB)).toEqual([2, 2, 14.8, 40.4, 194]);
 });

@@ -9,7 +9,7 @@ import { DeltaSchema, redactDocument } from '../../configuration/state/index.ts'
 import { applyAppChange } from './apply.ts';
 import { type AppChange, NO_CHANGE } from './commands.ts';
 import { removeEmptyApps, restoreAppsOf, undoVersions } from './lifecycle.ts';
-import { appsDigest, checkClaims } from './rows.ts';
+import { appsDigest, checkClaims, sizeOfAllVersions } from './rows.ts';
 import type { AppsTables } from './tables.ts';
 
 const RecordSchema = closed({
@@ -49,5 +49,6 @@ export const appsState: StateFeature<AppChange, AppsTables> = {
   afterRollback: restoreAppsOf,
   digestOfApps: appsDigest,
   appOfKey: ({ appClaims }, key) => appClaims.get(key),
+  configurationBytes: sizeOfAllVersions,
   check: checkClaims,
 };

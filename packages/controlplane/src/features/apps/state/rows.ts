@@ -1,7 +1,7 @@
 /** Reads and writes the rows of apps, and keeps their claims consistent with them. */
 import type { Context } from '../../../state/context.ts';
 import type { ReadonlyState, State } from '../../../state/state.ts';
-import type { AppRow, VersionRow } from './tables.ts';
+import type { AppRow, VersionContent, VersionRow } from './tables.ts';
 
 const VERSIONS_MAX_COUNT = 6;
 
@@ -48,6 +48,18 @@ export function withVersion(
   // The version of the last file is what edits are compared with, however many rollbacks follow it.
   return { ...row, versions: all.filter((version, at) => at < VERSIONS_MAX_COUNT || version === appliedVersion(row)) };
 }
+
+/**
+ * An app's versions count like one of average length, but at least like the newest. Applying a file of the same size
+ * therefore never enlarges the configuration, although it adds a version.
+ */
+export function sizeOfVersions(versions: readonly VersionContent[]): number {
+  const lengths = versions.slice(0, VERSIONS_MAX_COUNT).map(({ app, expansion }) => app.length + expansion.length);
+  return Math.max(lengths[0] ?? 0, lengths.reduce((sum, length) => sum + length, 0) / VERSIONS_MAX_COUNT);
+}
+
+export const sizeOfAllVersions = ({ apps }: ReadonlyState): number =>
+  Array.from(apps.entries()).reduce((bytes, [, { versions }]) => bytes + sizeOfVersions(versions), 0);
 
 /** Changes whenever any app does. */
 export const appsDigest = ({ apps }: ReadonlyState): string => `${apps.lo}.${apps.hi}`;
