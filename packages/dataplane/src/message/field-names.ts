@@ -5,7 +5,7 @@
 
 const DASH = 0x2d;
 /** Maps each byte to its folded form: letters to lower case, digits to themselves, and everything else to a dash. */
-export const FOLDED: Uint8Array = new Uint8Array(256).fill(DASH);
+const FOLDED: Uint8Array = new Uint8Array(256).fill(DASH);
 for (let code = 0x30; code <= 0x39; code++) FOLDED[code] = code;
 for (let code = 0x61; code <= 0x7a; code++) FOLDED[code] = FOLDED[code - 0x20] = code;
 
