@@ -19,10 +19,8 @@ if (process.pid === 1) {
 }
 
 try {
-  const { EXIT, nodejsFlaw } = await import('@flotilla/shared');
-  const { CliError } = await import('./cli-error.ts');
-  const flaw = nodejsFlaw(process.versions.node);
-  if (flaw !== null) throw new CliError(EXIT.configuration, flaw);
+  const { checkNodejs } = await import('./check-nodejs.ts');
+  checkNodejs();
   const { backendCommand, nodeCommand } = await import('./commands/operations/node.ts');
   const { rootCommand } = await import('./root-command.ts');
   // Servers load only their own command, to keep the code of all other commands out of memory.
