@@ -116,7 +116,13 @@ describe('current traffic', () => {
     ];
     const document = {
       listeners: [{ name: 'web', port: 8080, protocol: 'http', routes }],
-      pools: [{ name: 'api', ...UNPROBED, upstream: { maxConnections: 1, maxConnectionsScope: 'node', queueTimeoutMs: 60_000 } }],
+      pools: [
+        {
+          name: 'api',
+          ...UNPROBED,
+          upstream: { maxConnections: 1, maxConnectionsScope: 'node', queueTimeoutMs: 60_000 },
+        },
+      ],
     };
     cluster = await Cluster.start({ nodes: 2, backends: 0, document });
     [n1, n2] = cluster.nodes as [ClusterNode, ClusterNode];

@@ -58,7 +58,11 @@ const dashboard = new Dashboard({
         affinity: { type: 'header', name: HEADER },
         backends: [backend('b2', first!.port), backend('b10', second!.port)],
       },
-      { name: 'slow', upstream: { maxConnections: 1, maxConnectionsScope: 'node', queueTimeoutMs: 60_000 }, backends: [backend('s1', slowPort)] },
+      {
+        name: 'slow',
+        upstream: { maxConnections: 1, maxConnectionsScope: 'node', queueTimeoutMs: 60_000 },
+        backends: [backend('s1', slowPort)],
+      },
       { name: LONG_NAME, backends: [backend(LONG_NAME, closedPort)] },
       { name: 'empty' },
     ].map((pool) => ({ ...pool, health: TEST_HEALTH })),
