@@ -55,14 +55,16 @@ async function tryHeldUpgrade(cluster: PodCluster, traffic: PodTraffic): Promise
 }
 
 async function moveToTls(cluster: PodCluster, traffic: PodTraffic): Promise<void> {
+  const inPod = (...command: string[]) => cluster.kubectl('-n', 'flotilla', 'exec', 'flotilla-0', '--', ...command);
   const more = { machines: machinesOf(1, 2, 3, 4) };
   await expect(upgradeChart(cluster, more)).rejects.toThrow('Upgrade with the same machines first');
   await upgradeChart(cluster);
+  // The hold of `tryHeldUpgrade` outlasts its rollback.
+  if (IS_RELEASE_RUN) await inPod('flotilla', 'upgrade', 'finish');
   await waitFor('plaintext to be refused', async () => !(await acceptPlaintext(cluster)).includes(true), SLOWLY);
   await expectNoFailure(traffic, 'upgrade from 0.9.0');
   await expect(upgradeChart(cluster, { tls: false })).rejects.toThrow('tls cannot change');
 
-  const inPod = (...command: string[]) => cluster.kubectl('-n', 'flotilla', 'exec', 'flotilla-0', '--', ...command);
   expect(await inPod('flotilla', 'status')).toMatch(/worker-3 +(leader|follower)/);
   // The CA of any pod verifies all nodes.
   const ca = join(cluster.directory, 'api-ca.pem');
