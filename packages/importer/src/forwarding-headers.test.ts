@@ -20,7 +20,7 @@ it.each([
 });
 
 it.each([
-  ['', /^unsafe/],
+  ['', /^unsafe.*set-src/],
   ['http-request set-src hdr(x-forwarded-for) if { src 10.0.0.0/8 }', /^(?:translated|different)/],
 ])('reports a deny rule of HAProxy on X-Real-IP after "%s"', async (first, outcome) => {
   const rule = 'http-request deny if { hdr(x-real-ip) 10.0.0.1 }';
@@ -28,4 +28,10 @@ it.each([
     `listen a | mode http | bind :80 | ${first} | ${rule} | server a 10.0.0.2:80`,
   );
   expect(outcomeOf(rule)).toMatch(outcome);
+});
+
+it("translates a condition on X-Request-ID, because conditions see every client's value", async () => {
+  const rule = 'http-request set-header X-Request-ID %[uuid()] unless { req.hdr(X-Request-ID) -m found }';
+  const { outcomeOf } = await importHaproxy(`listen a | mode http | bind :80 | ${rule} | server a 10.0.0.2:80`);
+  expect(outcomeOf(rule)).toMatch(/^(?:translated|different)/);
 });

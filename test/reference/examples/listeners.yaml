@@ -15,7 +15,9 @@ listeners[]: |
       protocol: http
       allow: [10.0.0.0/8]
       maxRequestBodyBytes: 10MB
-      routes: [{ pool: app }]
+      routes: [{ pool: intranet }]
+  pools:
+    - { name: intranet, backends: [10.0.0.41:3000] }
 
 listeners[].udp: |
   # Balance DNS queries, and end each session with its reply.

@@ -5,7 +5,7 @@ import { CliError } from '../cli-error.ts';
 import type { ApiClient } from '../client/index.ts';
 import { apiCommand, type ApiContext, wholeNumber } from '../command-base/index.ts';
 import { FLOTILLA } from '../invocation.ts';
-import { type Column, renderList, renderRecord, show, showDone } from '../output/index.ts';
+import { type Column, remark, renderList, renderRecord, show, showDone } from '../output/index.ts';
 import { type ProbeOptions, probeShift, withProbeOptions } from '../releases/index.ts';
 import { followGuard } from './follow.ts';
 import {
@@ -124,6 +124,7 @@ export function shiftCommand(): Command {
       const wanted = { route, listener, from, to, steps, accept: options.accept };
       await probeShift(client, wanted, options);
       const { body } = await client.call('POST /v1/shifts', { query, body: wanted });
+      for (const warning of body.warnings ?? []) remark(`warning: ${warning}`);
       return follow(context, body.revision, options);
     })
     .examples(

@@ -72,7 +72,7 @@ const BY_VALUE: readonly (readonly [RegExp, string])[] = [
   [/^(?:preread|proxy_protocol|http2_idle|http2_recv)_timeout /, "The listener's timeouts apply instead."],
   [/^http2_push(?:_preload)? (?!off$)/, 'Flotilla does not push resources.'],
   [/^http2_max_/, 'Flotilla has its own limits for HTTP/2.'],
-  [/^early_hints /, 'This condition has no effect on 103 responses.'],
+  [/^early_hints /, 'This condition has no effect: HTTP/2 clients get all 103 responses, and others get none.'],
   [/^msie_refresh on/, 'All clients get redirects.'],
   [/^recursive_error_pages on/, 'An error page never leads to another one.'],
   [/^auth_delay (?!0+[a-z]*$)/, 'Responses with status 401 are not delayed.'],

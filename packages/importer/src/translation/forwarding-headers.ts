@@ -1,7 +1,6 @@
 /** Recognizes the request headers whose received values Flotilla's conditions see only if they come from `trustedProxies`. */
 
-const FORWARDING_HEADER =
-  /^(?:x-forwarded-(?:for|proto|host|port|server|prefix|ssl|by)|forwarded|x-real-ip|x-request-id)$/i;
+const FORWARDING_HEADER = /^(?:x-forwarded-(?:for|proto|host|port|server|prefix|ssl|by)|forwarded|x-real-ip)$/i;
 
 /** Whether a condition on this header could have another result than in the original, which saw every client's value. */
 export function isHiddenHeader(name: string, trustedProxies: readonly string[]): boolean {

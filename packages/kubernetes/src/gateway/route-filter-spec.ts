@@ -61,7 +61,10 @@ export function readFilters(object: RouteFilter, level: number): Reading<Checked
   return readSpec(object, { kind: 'route', check, accessOf });
 }
 
-/** Whether the status shows that the current spec has been accepted. It may lack `lastValidSpec` all the same. */
+/**
+ * Whether the status shows that the current spec has been accepted. This reads the condition, because the status of an
+ * accepted object does not always include a copy of the spec in `lastValidSpec`.
+ */
 function isAccepted({ metadata, status }: RouteFilter): boolean {
   const [accepted] = status?.conditions ?? [];
   return accepted?.status === 'True' && accepted.observedGeneration === metadata.generation;

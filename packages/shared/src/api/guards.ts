@@ -47,6 +47,7 @@ const GuardSchema = object({
   successor: optional(integer('The revision whose guard has taken over this change.')),
   reopened: optional(strings('Paths of access rules and secrets that the undo has reverted.')),
   shift: nullable(ShiftSchema, 'Set if the change moves traffic in steps.'),
+  warnings: optional(strings('Only in the response that starts a shift: the checks that could not be completed.')),
 });
 
 const TrafficReportSchema = object({

@@ -85,6 +85,23 @@ it('accepts new backends for a route that was open, but no protected backend for
   expect(urlsOf(viewOf(apart), viewOf(apart, { blog: 'a b' }))).toEqual(['http://blog.test/admin']);
 });
 
+it('lets an open and a protected route move to other backends together, but not one after the other', () => {
+  const moved = (route: Route): Route => ({ ...route, pool: 'blog' });
+  const together = viewOf([web([moved(locked), moved(www)])]);
+  expect(urlsOf(viewOf([web([locked, www])]), together)).toEqual([]);
+  expect(urlsOf(viewOf([web([locked, { ...www, pool: 'shop' }])]), together)).toEqual([]);
+  expect(urlsOf(viewOf([web([moved(locked), www])]), together)).toEqual(['http://www.test/admin']);
+  const apart = viewOf([web([locked, www])], { twin: 'c' });
+  expect(urlsOf(apart, together)).toEqual(['http://www.test/admin']);
+});
+
+it('does not let routes that move together open the backend of a third site with the same rule', () => {
+  const third = { ...blog, filters: [ADMIN_LOGIN] };
+  const moved = [locked, www].map((route) => ({ ...route, pool: 'blog' }));
+  const openings = openedPaths(viewOf([web([locked, www, third])]), viewOf([web([...moved, third])]));
+  expect(Array.from(openings, ({ closed: arrival }) => urlOf(arrival))).toEqual(['http://blog.test/admin']);
+});
+
 it('does not warn about a public route', () => {
   expect(changeWarnings(viewOf([web([locked])]), viewOf([web([locked, { ...www, public: true }])]))).toEqual([]);
 });

@@ -31,9 +31,14 @@ export interface OpenedPathOptions {
   readonly mayLift?: (closed: Entrance) => boolean;
 }
 
-/** Yields at most one opening for each route. Both of its arrivals refer to `after`. */
+/**
+ * Yields at most one opening for each route. The open and the protected route of an opening are both routes of `after`.
+ * If the configuration is too large to compare all routes, the search stops early, and returns `isComplete: false`.
+ */
 export function* openedPaths(before: AccessView, after: AccessView, options: OpenedPathOptions = {}) {
-  if (after.listeners.some(hasRules)) yield* new Search(before, after, options).openings();
+  const search = new Search(before, after, options);
+  if (after.listeners.some(hasRules)) yield* search.openings();
+  return { isComplete: !search.isExhausted };
 }
 
 class Search {
@@ -43,6 +48,8 @@ class Search {
   readonly #after: AccessView;
   readonly #options: OpenedPathOptions;
   readonly #guarded = new Map<string, Entrance[]>();
+  /** For each route in `#guarded`, all routes of its kind that lead to the same pool, including itself. */
+  readonly #alike = new Map<Entrance, readonly Entrance[]>();
   readonly #previous = new Map<string, readonly Entrance[]>();
   /** The pairs of a kind of route and a pool that have no conflict. An app repeats its routes for each of its hosts. */
   readonly #harmless = new Set<string>();
@@ -51,6 +58,10 @@ class Search {
     this.#before = before;
     this.#after = after;
     this.#options = options;
+  }
+
+  get isExhausted(): boolean {
+    return this.#analysis.isExhausted;
   }
 
   *openings(): Generator<Opening> {
@@ -90,9 +101,12 @@ class Search {
     const guarded = all.filter(
       (each) => !this.#analysis.isExhausted && this.#entrances.ruleConditions(each).length > 0,
     );
-    const kinds = new Map<string, Entrance>();
-    for (const each of guarded) kinds.getOrInsert(`${this.#options.mayLift?.(each)} ${this.#kindOf(each)}`, each);
-    return [...kinds.values()];
+    const kinds = Map.groupBy(guarded, (each) => `${this.#options.mayLift?.(each)} ${this.#kindOf(each)}`);
+    return Array.from(kinds.values(), (alike) => {
+      const first = alike[0] as Entrance;
+      this.#alike.set(first, alike);
+      return first;
+    });
   }
 
   /** Returns a text that is equal for routes that treat all requests alike, and differ only in their host. */
@@ -119,9 +133,11 @@ class Search {
       (other) => reachesSamePort(other, entrance) && !(entrance.route.public && this.#options.mayLift?.(other)),
     );
     let previous: readonly Entrance[] | undefined;
-    for (const { forwarded, opening } of this.#conflicts(entrance, binding, pool)) {
+    for (const { forwarded, opening, other } of this.#conflicts(entrance, binding, pool)) {
       previous ??= this.#previousEntrances(pool, backends);
-      if (!this.#wasAccepted(opening.open, forwarded, previous)) yield opening;
+      if (this.#wasAccepted(opening.open, forwarded, previous)) continue;
+      const closed = this.#previouslyApart(opening, other, forwarded);
+      if (closed !== undefined) yield { ...opening, closed };
     }
     if (previous === undefined) this.#harmless.add(key);
   }
@@ -134,11 +150,14 @@ class Search {
           for (const closed of entrances.arrivals(other, forwarded)) {
             const opening = hasSameOrigin(open, closed) ? null : compare(strong(open), [strong(closed)], false);
             if (opening !== null && 'rule' in opening && this.#protects(opening, forwarded, pool))
-              yield { forwarded, opening };
+              yield { forwarded, opening, other };
           }
   }
 
-  /** A rule protects nothing if its host never leads to the backend, or if the next route serves the same URL without it. */
+  /**
+   * Whether a rule really keeps a path private. It does not if it refuses every path of its host, as for a retired host
+   * name, which is tested with a made-up path. Nor does it if another route serves the same URL without the rule.
+   */
   #protects({ open, closed, rule }: Opening, forwarded: ExampleRequest, pool: string): boolean {
     const { entrance, request } = closed;
     const arrivalsAt = (each: Entrance, example: ExampleRequest) =>
@@ -167,14 +186,44 @@ class Search {
 
   /** True if the same URL led to the application before, whatever its rules were, or if another one was as open. */
   #wasAccepted(open: Arrival, forwarded: ExampleRequest, previous: readonly Entrance[]): boolean {
-    const { entrance, request } = open;
-    const hasOwnUrl = (old: Entrance): boolean =>
-      hasSameSocket(old.listener, entrance.listener) &&
-      this.#entrances.arrivals(old, forwarded, [request.host]).some((arrival) => arrival.request.path === request.path);
     const wasOpen = (old: Entrance): boolean =>
-      reachesSamePort(old, entrance) &&
+      reachesSamePort(old, open.entrance) &&
       this.#entrances.arrivals(old, forwarded).some((arrival) => isAsOpen(arrival, open));
-    return previous.some((old) => hasOwnUrl(old) || wasOpen(old));
+    return previous.some((old) => this.#servedUrl(old, open, forwarded) || wasOpen(old));
+  }
+
+  /**
+   * Routes that shared an application may move to another one together. Returns a protected request, for `guarded` or a
+   * route of its kind, whose URL did not lead to the same application as the open URL before.
+   */
+  #previouslyApart({ open, closed }: Opening, guarded: Entrance, forwarded: ExampleRequest): Arrival | undefined {
+    const ofOpen = this.#previousTargets(open, forwarded);
+    const wasApart = (arrival: Arrival): boolean => this.#previousTargets(arrival, forwarded).isDisjointFrom(ofOpen);
+    if (wasApart(closed)) return closed;
+    return (this.#alike.get(guarded) ?? [])
+      .values()
+      .filter((each) => each !== guarded)
+      .flatMap((each) => this.#entrances.arrivals(each, forwarded))
+      .find(wasApart);
+  }
+
+  /** Returns the names of the pools to which the URL of a request led before, and the addresses of their backends. */
+  #previousTargets(arrival: Arrival, forwarded: ExampleRequest): Set<string> {
+    const { listener, set } = arrival.entrance;
+    const pools = this.#before.listeners
+      .filter((old) => hasSameSocket(old, listener))
+      .flatMap((old) => this.#entrances.overlapping(old, set))
+      .filter((old) => this.#servedUrl(old, arrival, forwarded))
+      .flatMap(({ route }) => poolsOf(route));
+    return new Set(pools.flatMap((pool) => [pool, ...this.#before.backendsOf(pool)]));
+  }
+
+  /** Whether a route of the previous configuration got the URL of this request, and passed it on in the same form. */
+  #servedUrl(old: Entrance, { entrance, request }: Arrival, forwarded: ExampleRequest): boolean {
+    return (
+      hasSameSocket(old.listener, entrance.listener) &&
+      this.#entrances.arrivals(old, forwarded, [request.host]).some((arrival) => arrival.request.path === request.path)
+    );
   }
 }
 

@@ -82,3 +82,23 @@ describe('checks that need a cluster', () => {
     ]);
   });
 });
+
+it('warns about a route that is open beside a protected one, unless it is public', () => {
+  const shop = { match: { host: 'shop.test' }, pool: 'shop', filters: [{ type: 'deny', when: { path: '/admin' } }] };
+  const warningsOf = (more: object) =>
+    check({
+      listeners: [
+        {
+          name: 'web',
+          port: 80,
+          protocol: 'http',
+          routes: [shop, { match: { host: 'www.test' }, pool: 'shop', ...more }],
+        },
+      ],
+      pools: [{ name: 'shop', backends: [{ id: 'b1', address: '10.0.0.1:80' }] }],
+    }).warnings;
+  expect(warningsOf({})).toEqual([
+    { path: 'listeners[0].routes[1]', message: expect.stringMatching(/www\.test\/admin.*public: true/) },
+  ]);
+  expect(warningsOf({ public: true })).toEqual([]);
+});

@@ -10,7 +10,14 @@ import {
   rewordMessage,
   type SecretConfig,
 } from '@flotilla/shared';
-import { checkCertificates, documentWarnings } from '@flotilla/shared/runtime';
+import {
+  type AccessDocument,
+  accessView,
+  checkCertificates,
+  documentWarnings,
+  openedPaths,
+  urlOf,
+} from '@flotilla/shared/runtime';
 import {
   addedLogins,
   documentWithCurrentDefaults,
@@ -62,11 +69,14 @@ export function checkDocument(source: string | object, mayHaveApps = false): Doc
   );
   const findings = checkCertificates(readable, Date.now());
   refuse(findings.errors);
+  const ofRoutes = documentWarnings(validated.config);
+  const warned = new Set(ofRoutes.map(({ path }) => path));
   const ports = { path: 'listeners', message: 'whether every node can open the ports' };
   return {
     warnings: [
       ...validated.warnings.map(rewordMessage),
-      ...documentWarnings(validated.config),
+      ...ofRoutes,
+      ...undeclaredOpenRoutes(validated.config).filter(({ path }) => !warned.has(path)),
       ...findings.warnings,
       ...findMistakes(validated.config, { readSecret }),
     ],
@@ -78,6 +88,15 @@ export function checkDocument(source: string | object, mayHaveApps = false): Doc
       ...newerFields(given),
     ],
   };
+}
+
+/** Finds the routes that a new cluster would refuse, because they are open beside a protected route to the same backend. */
+function undeclaredOpenRoutes(document: AccessDocument): ErrorDetail[] {
+  const openings = openedPaths(accessView({ listeners: [], pools: [] }), accessView(document));
+  return Array.from(openings, ({ open, closed, rule }) => ({
+    path: `listeners[${document.listeners.indexOf(open.entrance.listener)}].routes[${open.entrance.at}]`,
+    message: `serves ${urlOf(open)} without the ${rule.label} that protects the same backend at ${urlOf(closed)}; add that rule here too, or set public: true`,
+  }));
 }
 
 function parse(text: string): unknown {

@@ -142,7 +142,10 @@ export function configRoutes(app: FastifyInstance, context: DocumentContext): vo
   });
 }
 
-/** A client may send a document back, and it must then mean what it means in the log. */
+/**
+ * Writes out the values that stored pools have from earlier defaults. Otherwise a client that reads the document, and
+ * sends it back unchanged, would give those pools the current defaults.
+ */
 const asFile = <T>(state: ReadonlyState, document: T): T => documentWithPreviousDefaults(document, clusterLevel(state));
 
 const schemaTexts = new Map<number, string>();

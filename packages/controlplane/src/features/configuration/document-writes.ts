@@ -11,7 +11,7 @@
  *
  * `If-Match` alone does not show that the client knows of the apps, because `apply` sends it with every file, as YAML.
  */
-import { type AffectedApp, FlotillaError, LEVEL_OF } from '@flotilla/shared';
+import { type AffectedApp, type ErrorDetail, FlotillaError, LEVEL_OF } from '@flotilla/shared';
 import { withoutOwned } from '@flotilla/shared/apps';
 import { compact, ConfigSchema, ERRORS_MAX_COUNT } from '@flotilla/shared/schema';
 import type { FastifyReply, FastifyRequest } from 'fastify';
@@ -28,7 +28,7 @@ import { type AppKeeper, keptValuesIn } from './keep.ts';
 import { packInput, storedInput } from './packed-input.ts';
 import type { Kept } from './state/commands.ts';
 import { APP_CHANGED } from './state/config-commands.ts';
-import { keepCurrent } from './state/keep-current.ts';
+import { keepCurrent, NO_INTENT } from './state/keep-current.ts';
 import { readRollback } from './state/rollback.ts';
 import type { Input } from './state/tables.ts';
 import { type ConfigContext, submit, type WriteResult } from './submit.ts';
@@ -186,9 +186,14 @@ async function replaceOnce(exchange: Exchange, body: Replacement, keeper: AppKee
   });
   const written = withDoubts(await (apps ? withLocatedDetails(apps.locate, writing) : writing), doubts);
   if (typeof written !== 'string') return keep === undefined ? written : { ...written, kept, ...current.disputes };
-  if (content !== null) return written;
-  const { warnings = [], ...rest } = JSON.parse(written) as { warnings?: unknown[] };
-  return JSON.stringify({ ...rest, warnings: [...warnings, NOT_STORED] });
+  return content === null ? withWarnings(written, [NOT_STORED]) : written;
+}
+
+function withWarnings(result: WriteResult, added: readonly ErrorDetail[]): WriteResult {
+  if (added.length === 0) return result;
+  if (typeof result !== 'string') return { ...result, warnings: [...result.warnings, ...added] };
+  const { warnings = [], ...rest } = JSON.parse(result) as { warnings?: unknown[] };
+  return JSON.stringify({ ...rest, warnings: [...warnings, ...added] });
 }
 
 function withCurrentValues({ context, request }: Exchange, given: unknown) {
@@ -237,7 +242,26 @@ function treatApps(exchange: Exchange, keeper: AppKeeper, document: unknown) {
   };
 }
 
-export async function rollBack(exchange: Exchange, { revision, keep: words, exact }: Rollback): Promise<WriteResult> {
+export async function rollBack(exchange: Exchange, rollback: Rollback): Promise<WriteResult> {
+  const result = await restore(exchange, rollback);
+  return withWarnings(result, await keptUnasked(exchange.context, rollback));
+}
+
+/** Returns a warning for each value that a rollback keeps although it differs, unless the request has asked to keep it. */
+async function keptUnasked(context: DocumentContext, { revision, keep: words = [], exact }: Rollback) {
+  const keep = exact === true ? [] : KEPT_BY_DEFAULT.filter((word) => !words.includes(word));
+  if (keep.length === 0) return [];
+  const keeper = words.includes('apps') ? await context.loadAppKeeper() : undefined;
+  const { state } = context.host();
+  const earlier = readRollback(state, { revision });
+  if (earlier === undefined) return [];
+  const restored = keeper ? withoutOwned(earlier, keeper.ownedSince(state, revision)) : earlier;
+  const message = `keeps its current value, which differs from revision ${revision}; to restore it, send "exact": true, or use --exact with the command of 0.10.0 or later`;
+  const { kept } = keepCurrent(state, restored, { keep, intent: NO_INTENT });
+  return kept.slice(0, ERRORS_MAX_COUNT).map((path): ErrorDetail => ({ path, message }));
+}
+
+async function restore(exchange: Exchange, { revision, keep: words, exact }: Rollback): Promise<WriteResult> {
   const { context, request } = exchange;
   const host = context.host();
   const keep = exact === true ? words?.filter((word) => word !== 'apps') : KEPT_BY_DEFAULT;

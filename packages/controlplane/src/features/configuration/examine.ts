@@ -97,13 +97,13 @@ export async function examineDocument(
   try {
     const { changed, summary, diff, warnings } = await preview(host, context.sealing, given);
     const admitted = dryRun ? given : ((await admit(host, context.sealing, given)).draft as typeof given);
-    await refuseOpeningDraft(host, dryRun ? sealDraft(context.sealing, given) : admitted);
+    const unchecked = await refuseOpeningDraft(host, dryRun ? sealDraft(context.sealing, given) : admitted);
     const found = [...checkBgpNodes(host, admitted, force), ...(await checkMembers(context, request, admitted))];
     return {
       changed,
       summary,
       diff: () => diff,
-      warnings: [...warnings, ...found].map(locate),
+      warnings: [...warnings, ...unchecked, ...found].map(locate),
       document: admitted.document,
     };
   } catch (error) {
@@ -148,10 +148,10 @@ export async function examineDelta(
   const ofAccess = accessWarnings(state, plan).map(paths.inResult(after));
   const ofPlan = await located(paths.inResult(after), async () => {
     refusePlannedDnsErrors(state, plan);
-    if (!isRollback) refuseOpeningPlan(state, plan, mayLift);
-    if (Object.keys(plan.certificates).length === 0) return [];
+    const unchecked = isRollback ? [] : refuseOpeningPlan(state, plan, mayLift);
+    if (Object.keys(plan.certificates).length === 0) return unchecked;
     refuseUndecryptable(state, plan, keyring);
-    return checkPlannedCertificates(state, plan, { keyring, warnsOfAll: false });
+    return [...unchecked, ...(await checkPlannedCertificates(state, plan, { keyring, warnsOfAll: false }))];
   });
   // These checks look only for what a document adds to the cluster, so the changed items are enough.
   const added = { listeners: delta.listeners, pools: delta.pools, steering: steeringOf(state) };

@@ -17,6 +17,7 @@ export { examineDelta, examineDocument, type Examined, withPaths } from './exami
 export { guardOf, type GuardParameters, withGuardParameters } from './guard-query.ts';
 export { KEEP_PARAMETERS, keepCurrentValues, type KeptApps } from './keep.ts';
 export { refuseAddedLogins } from './login-decisions.ts';
+export { refuseOpeningPlan } from './opened-paths.ts';
 export { secretReader } from './planned-mistakes.ts';
 export { type ConfigContext, needGuardLevel, needLevel } from './submit.ts';
 export { hidesCertificate } from './unseen-upload.ts';

@@ -63,6 +63,38 @@ it('refuses a pool or backend that gives an open site the address of a protected
   expect((await admin('PUT', '/v1/pools/blog/backends/b1', SHARED)).status).toBe(409);
 });
 
+it('refuses a shift to a protected backend unless the route is public', async () => {
+  const shift = () => admin('POST', '/v1/shifts?guardMs=600000', { route: 'blog.test', to: 'shop', steps: [10, 100] });
+  const { status, text } = await shift();
+  expect([status, text]).toEqual([409, expect.stringContaining('blog.test')]);
+  expect(text).toContain('public: true');
+  await must(admin('PATCH', '/v1/listeners/web/routes/blog.test', { public: true }));
+  const { revision } = await must(shift());
+  await must(admin('POST', `/v1/guards/${revision}/abort`));
+});
+
+it('leads a route that was open to the declaration when it follows a protected one to other backends', async () => {
+  await must(admin('PUT', '/v1/apps/www', appOf('www.test', { public: true })));
+  await must(admin('PUT', '/v1/apps/www', appOf('www.test')));
+  const moved = { health, backends: [{ id: 'b1', address: '127.0.1.9:80' }] };
+  await must(admin('PUT', '/v1/pools/shop', moved));
+  const { status, text } = await admin('PUT', '/v1/apps/www', appOf('www.test', moved));
+  expect([status, text]).toEqual([409, expect.stringMatching(/public: true.*already open/)]);
+  await must(admin('PUT', '/v1/apps/www', appOf('www.test', { ...moved, public: true })));
+  await must(admin('DELETE', '/v1/apps/www'));
+});
+
+it('warns if a write has too many routes to check', async () => {
+  // Many equal sites beside many different routes exhaust the search with the least work.
+  const routes = Array.from({ length: 1_100 }, (_, at) => [
+    { match: { host: `s${at}.test` }, pool: 'shop', filters: [BLOCK] },
+    { match: { host: `p${at}.test`, path: `/${at}` }, pool: 'shop', filters: [BLOCK], public: true },
+  ]).flat();
+  const listener = { port: ports[1], protocol: 'http', routes };
+  const { warnings } = await must(admin('PUT', '/v1/listeners/api', listener));
+  expect(warnings).toContainEqual({ path: 'listeners', message: expect.stringContaining('not all were checked') });
+});
+
 it('rolls back to an open route that has no declaration', async () => {
   await must(admin('PUT', '/v1/apps/www', appOf('www.test', { public: true })));
   const { revision } = await must(admin('PUT', '/v1/apps/www', appOf('www.test')));

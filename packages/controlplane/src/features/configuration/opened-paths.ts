@@ -1,5 +1,5 @@
 /** Refuses a write that lets clients reach a protected path of a backend through another host or port, without its rule. */
-import { FlotillaError, isObject, LEVEL_OF } from '@flotilla/shared';
+import { type ErrorDetail, FlotillaError, isObject, LEVEL_OF } from '@flotilla/shared';
 import { type AccessView, hasRules, type OpenedPathOptions, openedPaths, urlOf } from '@flotilla/shared/runtime';
 import { ERRORS_MAX_COUNT } from '@flotilla/shared/schema';
 import type { ClusterHost, Draft } from '../../host/cluster-host.ts';
@@ -12,13 +12,24 @@ import { poolsIn } from './state/planned-state.ts';
 export type MayLift = OpenedPathOptions['mayLift'];
 
 const REMEDIES =
-  'Add the same rule to the open route. If it is meant to be open, set public: true on it or on its app.';
+  'Add the same rule to the open route. If it is meant to be open, set public: true on it or on its app. A route that is already open needs that too, to follow a protected one to other backends.';
 const TEAM_REMEDIES =
   'Add the same rule to the open route. The rule belongs to no app of this token, so only an admin can make the route public.';
 
-/** For a write of a document or a resource. `plan` is that of `draft`, if it is known already. */
-export async function refuseOpeningDraft(host: ClusterHost, draft: Draft, plan: ConfigPlan | null = null) {
-  if (!isEnforced(host.state) || !mayOpen(viewOf(host.state), draft)) return;
+/** A few hundred routes with their own rules can exhaust the search if they share a backend, so that is no reason to refuse. */
+const NOT_CHECKED: ErrorDetail = {
+  path: 'listeners',
+  message:
+    'have too many routes to one backend, so not all were checked for opening a protected path; compare their access rules yourself',
+};
+
+/** For a write of a document or a resource. `plan` is that of `draft`, if it is known already. Returns warnings. */
+export async function refuseOpeningDraft(
+  host: ClusterHost,
+  draft: Draft,
+  plan: ConfigPlan | null = null,
+): Promise<ErrorDetail[]> {
+  if (!isEnforced(host.state) || !mayOpen(viewOf(host.state), draft)) return [];
   if (plan !== null) return refuseOpeningPlan(host.state, plan);
   const command = { v: 1, ...draft } as ConfigCommand;
   let planned = planConfigCommand(host.state, command);
@@ -28,16 +39,18 @@ export async function refuseOpeningDraft(host: ClusterHost, draft: Draft, plan: 
     planned = planConfigCommand(host.state, command);
   }
   // The state machine reports why a write is invalid.
-  if ('plan' in planned) refuseOpeningPlan(host.state, planned.plan);
+  return 'plan' in planned ? refuseOpeningPlan(host.state, planned.plan) : [];
 }
 
-/** The paths in the error are those of the resulting document, such as `listeners[1].routes[4]`. */
-export function refuseOpeningPlan(state: ReadonlyState, plan: ConfigPlan, mayLift?: MayLift): void {
-  if (!isEnforced(state)) return;
+/** Returns warnings. The paths in the error are those of the resulting document, such as `listeners[1].routes[4]`. */
+export function refuseOpeningPlan(state: ReadonlyState, plan: ConfigPlan, mayLift?: MayLift): ErrorDetail[] {
+  if (!isEnforced(state)) return [];
   const after = viewOf(state, [plan]);
   const options = { changedPools: poolsIn(plan), ...(mayLift && { mayLift }) };
-  const openings = openedPaths(viewOf(state), after, options).take(ERRORS_MAX_COUNT).toArray();
-  if (openings.length === 0) return;
+  const search = openedPaths(viewOf(state), after, options);
+  const first = search.next();
+  if (first.done === true) return first.value.isComplete ? [] : [NOT_CHECKED];
+  const openings = [first.value, ...search.take(ERRORS_MAX_COUNT - 1)];
   const isOwn = ({ entrance }: (typeof openings)[number]['closed']): boolean => mayLift?.(entrance) ?? true;
   const details = openings.map(({ open, closed, rule }) => {
     const { listener, at, route } = closed.entrance;

@@ -157,6 +157,9 @@ it('keeps a rotated secret in a rollback and if an older file is applied again',
     { exact: true, keep: ['certificates'] },
   ])
     expect((await rollback(body)).body.changed, JSON.stringify(body)).toBe(false);
+  const warning = { path: 'secrets.rotated', message: expect.stringContaining('"exact": true') };
+  for (const body of [{}, { keep: ['apps'] }]) expect((await rollback(body)).body.warnings).toEqual([warning]);
+  expect((await rollback({ keep: ['certificates', 'states'] })).body.warnings).toBeUndefined();
   for (const query of ['keep=certificates', `keep=certificates&base=${revision}`]) {
     const preview = async (value: string) => (await put(`/v1/config?dryRun=true&${query}`, file(value))).body;
     expect(await preview('old')).toMatchObject({ changed: false, kept: ['secrets.rotated'] });

@@ -69,9 +69,9 @@ export async function submit(
     const bgpWarnings = checkBgpNodes(host, given, force);
     const found = await Promise.all([context.checkChange(request, given), takenPorts(context, request, given)]);
     checkSingleRoute(host.state, given, force);
-    if (!isRollback) await refuseOpeningDraft(host, sealDraft(context.sealing, given));
+    const unchecked = isRollback ? [] : await refuseOpeningDraft(host, sealDraft(context.sealing, given));
     const { affectedApps } = await judgeWrite(context, request, sealDraft(context.sealing, given), { isReplacement });
-    const warnings = [...result.warnings, ...bgpWarnings, ...found.flat()];
+    const warnings = [...result.warnings, ...unchecked, ...bgpWarnings, ...found.flat()];
     return { ...result, warnings, ...(affectedApps.length > 0 && { affectedApps }) };
   }
   const ahead = findUnsupportedFields(host.state, { v: 1, ...given } as ConfigCommand);
@@ -80,7 +80,7 @@ export async function submit(
   const isLarge = given.type === 'config.replace' && hasLargeBody(request);
   const { draft, plan } = await admit(host, context.sealing, given, isLarge);
   checkBgpNodes(host, draft, force);
-  if (!isRollback) await refuseOpeningDraft(host, draft, plan);
+  const unchecked = isRollback ? [] : await refuseOpeningDraft(host, draft, plan);
   await context.checkChange(request, draft);
   await refuseTakenPorts(context, request, draft);
   const judge = (key = {}) => judgeWrite(context, request, { ...draft, ...key }, { isReplacement });
@@ -98,7 +98,7 @@ export async function submit(
   if (draft.type === 'backend.set') return written;
   const response = JSON.parse(written) as WriteResponse;
   const ofRoutes = response.changed ? writtenRouteWarnings(host.state, draft, response.revision) : [];
-  const warnings = [...ofRoutes, ...writtenMistakes(draft), ...unseenUpload(host.state, draft)];
+  const warnings = [...ofRoutes, ...unchecked, ...writtenMistakes(draft), ...unseenUpload(host.state, draft)];
   if (warnings.length + affectedApps.length === 0) return written;
   return JSON.stringify({
     ...response,

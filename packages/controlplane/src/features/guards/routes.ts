@@ -1,5 +1,6 @@
 /** The API routes that show, confirm and abort guarded changes, and start shifts. */
 import { FlotillaError, type Guard, LEVEL_OF, type NodeReports, routeId } from '@flotilla/shared';
+import { hasRules } from '@flotilla/shared/runtime';
 import { closed } from '@flotilla/shared/schema';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import Type from 'typebox';
@@ -12,12 +13,13 @@ import {
   type GuardParameters,
   needGuardLevel,
   needLevel,
+  refuseOpeningPlan,
   withGuardParameters,
 } from '../configuration/index.ts';
 import { compiledRoute } from '../configuration/state/index.ts';
 import { lostFailover } from '../sites/index.ts';
 import { type ShiftRequest, ShiftSchema } from './state/commands.ts';
-import { shifted, WHOLE_PERCENT } from './state/shift-steps.ts';
+import { planStep, shifted, WHOLE_PERCENT } from './state/shift-steps.ts';
 import { latestShift, planShift, selectedRoutes } from './state/shift.ts';
 import type { GuardRow } from './state/tables.ts';
 
@@ -79,9 +81,13 @@ export function guardRoutes(
       const { ifMatch: _ifMatch, ...origin } = conditions(request, host, () => true);
       const body = request.body as ShiftRequest;
       if (body.accept !== undefined) await needLevel(host, LEVEL_OF.deployments, 'accepted changes of a shift');
-      await checkFailover(host, links, body);
+      // The remedy for a refusal may have just been applied through another node.
+      await host.read('linearizable');
+      checkFailover(host, links, body);
+      const warnings = refuseOpeningShift(host, body);
       const { index, changed } = await host.propose({ type: 'guard.shift', ...body, guard, ...origin });
-      return readGuard(host, changed ? index : (latestShift(host.state, body)?.revision ?? index));
+      const started = readGuard(host, changed ? index : (latestShift(host.state, body)?.revision ?? index));
+      return { ...started, ...(warnings.length > 0 && { warnings }) };
     },
   });
   planRoute(app, context);
@@ -113,20 +119,24 @@ function planRoute(app: FastifyInstance, context: NodeServices['api']): void {
 }
 
 /** Refuses a shift that would end the failover of a name. This needs the router, which the state machine lacks. */
-async function checkFailover(
-  host: ClusterHost,
-  { hostRoutes }: NodeServices['links'],
-  request: ShiftRequest,
-): Promise<void> {
+function checkFailover(host: ClusterHost, { hostRoutes }: NodeServices['links'], request: ShiftRequest): void {
   // Before the last step, the routes still lead to the pool that a record names.
   if (hostRoutes === undefined || !request.steps.includes(WHOLE_PERCENT)) return;
-  // The remedy may have just been applied through another node.
-  await host.read('linearizable');
   const planned = planShift(host.state, request);
   if (Array.isArray(planned)) return;
   const last = { ...planned, percent: WHOLE_PERCENT };
   const lost = lostFailover(host.state, hostRoutes, { ...planned, edit: (listener) => shifted(listener, last) });
   if (lost !== null) throw new FlotillaError('CONFLICT', lost.message, { hint: lost.remedy });
+}
+
+/** Refuses a shift whose last step would open a protected path. Returns warnings. */
+function refuseOpeningShift({ state }: ClusterHost, request: ShiftRequest): string[] {
+  if (![...state.listeners.entries()].some(([, listener]) => hasRules(listener))) return [];
+  const planned = planShift(state, request);
+  // The state machine reports why a shift is invalid.
+  if (Array.isArray(planned)) return [];
+  const last = planStep(state, { ...planned, percent: Math.max(...planned.steps) });
+  return last.ok ? refuseOpeningPlan(state, last.plan).map(({ path, message }) => `${path}: ${message}`) : [];
 }
 
 const revisionOf = ({ params: given }: FastifyRequest): number => (given as { revision: number }).revision;

@@ -62,8 +62,7 @@ function testRequest(value: RequestValue, test: Test, site: Site): Formula {
       return clientTest(test, site);
     case 'header':
     case 'line':
-      if (isHiddenHeader(value.name, site.scope.trustedProxies))
-        return unknown(site, `Conditions see a received ${value.name} only if it comes from \`trustedProxies\`.`);
+      if (isHiddenHeader(value.name, site.scope.trustedProxies)) return unknown(site, hiddenHeaderText(value.name));
       if (value.subject === 'line' && !/^(found|sub)$/.test(test.method))
         differs(site, `Several lines of ${value.name} are tested as one, joined by commas.`);
       return headerTest(value, test);
@@ -169,4 +168,10 @@ export function convert(input: Value, name: string, args: readonly string[], sit
     return { ...input, subject: 'decoded' };
   }
   throw new Untranslatable(`Flotilla has no equivalent of the converter \`${name}\` here.`);
+}
+
+function hiddenHeaderText(name: string): string {
+  if (/^x-forwarded-client-cert$/i.test(name))
+    return `Conditions never see a received ${name}. Make the proxy in front use another header name.`;
+  return `Conditions see a received ${name} only if a trusted proxy has sent it. Name the proxy in a first rule \`http-request set-src hdr(x-forwarded-for) if { src ADDRESS }\`, and import again.`;
 }
