@@ -273,6 +273,7 @@ describe('nginx settings', () => {
 
   it.each([
     ['listen 80 backlog=9', /backlog/],
+    ['early_hints $http2', /HTTP\/2 clients get all 103/],
     ['auth_delay 1s', /not delayed/],
     ['keepalive_timeout 0', /stay open/],
     ['gzip on', /gzip_proxied any/],
