@@ -81,6 +81,30 @@ it.each([
   expect(results).toMatchObject([{ items }, { items: left }]);
 });
 
+it.each([
+  ['keeps', 'down', ['10.0.0.2:80', '10.0.0.3:80']],
+  ['drops', 'up', ['10.0.0.3:80']],
+])('%s an omitted private address that is up, and has refused a connection while it was %s', async (_, was, left) => {
+  const { server, log, provider } = await setUp();
+  const items = [{ address: '10.0.0.2:80', priority: 0, weight: 0 }];
+  log.run({ type: 'discovery.put', pool: 'api', source: SOURCE, items, fault: '' });
+  log.observe('n1', was === 'up', 'api/10-0-0-2-80');
+  server.set('pods.test', { a: ['10.0.0.2'] });
+  const results: DnsResult[] = [];
+  for await (const update of provider.watch(new AbortController().signal)) {
+    if (update.type !== 'changed') {
+      // The first lookup is under way, so the one that this failure causes begins after the recovery.
+      provider.noteFailure({ pool: 'api', id: '10-0-0-2-80', isRefused: true });
+      log.observe('n1', true, 'api/10-0-0-2-80');
+      continue;
+    }
+    if (results.push(...update.resources) === 3) break;
+    if (results.length === 2) server.set('pods.test', { a: ['10.0.0.3'] });
+    setImmediate(() => provider.poll(performance.now() + LOOKUP_OVERDUE_MS / 2));
+  }
+  expect(results[2]?.items?.map(({ address }) => address)).toEqual(left);
+});
+
 it.each<[string, string[] | null, string[]]>([
   ['drops a private address if the name has another', ['10.0.0.3'], ['10.0.0.3:80']],
   ['drops a private address if the name is empty', [], []],

@@ -155,7 +155,7 @@ export class DnsProvider implements Provider<DnsResult> {
     // Discard the result if the term or the pool has changed. The pool is then looked up again.
     if (this.#tracked.get(pool) !== tracked || tracked.row !== row) return;
     const failing = failingAddresses(this.#host.state, pool);
-    for (const address of failing) known.noteFailedCheck(address);
+    for (const [address, isDown] of failing) known.noteFailedCheck(address, isDown);
     if (answer instanceof Error) this.#reportFailure(tracked, answer);
     else this.#reportAnswer(tracked, answer);
     const hasAnswer = !(answer instanceof Error);
@@ -191,6 +191,7 @@ export class DnsProvider implements Provider<DnsResult> {
     const { state } = this.#host;
     if (error instanceof NoAddressesError)
       known.dropUnlisted(tracked.isDocker === true, tracked.discover.removeAfterMs);
+    else known.dropStopped();
     // The backends of a previous name stay until the new one resolves.
     const isChanged = state.discoveries.get(pool)?.source === source && !hasDiscovered(state, pool, known.items);
     const items = isChanged ? known.items : null;

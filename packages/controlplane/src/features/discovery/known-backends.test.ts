@@ -171,10 +171,20 @@ it('keeps to a removeAfterMs that is not the default, even if no listed address 
 });
 
 it.each([
+  ['a private address at once after steady answers', privateItem, 61_001, 1],
+  ['no private address at once if a cache may have repeated one subset', privateItem, 61_000, 2],
+  ['no public address at once', item, 61_001, 2],
+])('removes %s', (_, itemOf, steadyMs, leftCount) => {
+  const backends = knownOf([]);
+  for (const nowMs of [0, steadyMs]) backends.applyAnswer(answerOf(itemOf(1)), nowMs, LIMITS);
+  expect(backends.applyAnswer(answerOf(itemOf(2)), 70_000, LIMITS).items).toHaveLength(leftCount);
+});
+
+it.each([
   ['a private address at once', privateItem, null, 1],
-  ['no private address at once if the pool sets a delay', privateItem, 30_000, 2],
+  ['no private address at once if the pool sets its own delay', privateItem, 20_000, 2],
   ['no public address at once', item, null, 2],
-])('removes %s', (_, itemOf, removeAfterMs, leftCount) => {
+])('after steady answers, removes %s', (_, itemOf, removeAfterMs, leftCount) => {
   const limits = { ...LIMITS, removeAfterMs };
   const backends = knownOf([]);
   for (const nowMs of [0, 61_001]) backends.applyAnswer(answerOf(itemOf(1)), nowMs, limits);
@@ -227,6 +237,15 @@ it('keeps omitted addresses in a pool without checks while the listed one refuse
   backends.noteRefused(item(2).address, 59_000);
   expect(apply(60_000)).toEqual([item(1), item(2)]);
   expect(apply(89_000)).toEqual([item(2)]);
+});
+
+it('removes an omitted address at once if it has stopped lately, even if a cache has listed it since', () => {
+  const backends = knownOf([1, 2, 3, 4].map(privateItem), (address) => address !== privateItem(4).address);
+  backends.noteRefused(privateItem(2).address, 0);
+  // The fourth server is still starting.
+  for (const last of [3, 4]) backends.noteRefused(privateItem(last).address, 20_000);
+  backends.applyAnswer(answerOf(...[1, 2, 3, 4].map(privateItem)), 25_000, LIMITS);
+  expect(backends.applyAnswer(answerOf(privateItem(1)), 30_000, LIMITS).items).toEqual([1, 2, 4].map(privateItem));
 });
 
 it('does not take addresses that alternate between servers that have stopped for subsets', () => {
@@ -288,10 +307,18 @@ it('keeps all addresses of rotating subsets through any changes of leader, howev
   fc.assert(property, { seed: 1, numRuns: 50 });
 });
 
+it('without an answer, drops only a private address that has refused connections and is down', () => {
+  const backends = knownOf([...[1, 2, 3].map(privateItem), item(4)]);
+  for (const { address } of [privateItem(1), privateItem(3), item(4)]) backends.noteRefused(address, 0);
+  for (const { address } of [privateItem(2), privateItem(3), item(4)]) backends.noteFailedCheck(address, true);
+  backends.dropStopped();
+  expect(backends.items).toEqual([privateItem(1), privateItem(2), item(4)]);
+});
+
 it('keeps the working addresses of an empty name only if they have a delay', () => {
   const left = (removeAfterMs: number | null) => {
     const backends = knownOf([privateItem(1), item(2), item(3)]);
-    backends.noteFailedCheck(item(3).address);
+    backends.noteFailedCheck(item(3).address, false);
     backends.dropUnlisted(false, removeAfterMs);
     return backends.items;
   };

@@ -15,8 +15,8 @@ interface Known {
   readonly targets: readonly string[] | null;
   /** When the address first went missing, if the last answer lacked it. */
   missingSinceMs?: number;
-  /** Whether it has refused a connection or failed a check since an answer last listed it. */
-  hasFailed: boolean;
+  /** How it has failed since an answer last listed it. `down` is the verdict of the cluster's checks. */
+  readonly failures: Set<'refused' | 'check' | 'down'>;
   /** When it last refused a connection although it was up. A cache lists it for a while after that. */
   stoppedMs: number;
 }
@@ -54,14 +54,18 @@ export class KnownBackends {
   /** Call it without delay, or a server that has recovered meanwhile counts as one that has just stopped. */
   noteRefused(address: string, nowMs: number): void {
     const known = this.#known.get(address);
-    if (known === undefined) return;
-    known.hasFailed = true;
-    if (this.#isUp(address)) known.stoppedMs = nowMs;
+    known?.failures.add('refused');
+    if (known !== undefined && this.#isUp(address)) known.stoppedMs = nowMs;
   }
 
-  noteFailedCheck(address: string): void {
-    const known = this.#known.get(address);
-    if (known !== undefined) known.hasFailed = true;
+  noteFailedCheck(address: string, isDown: boolean): void {
+    this.#known.get(address)?.failures.add(isDown ? 'down' : 'check');
+  }
+
+  /** Takes a failed lookup. The private address of a server that has stopped may have a new owner, so it waits for an answer. */
+  dropStopped(): void {
+    for (const [address, { failures }] of this.#known)
+      if (failures.has('refused') && failures.has('down') && isReusable(address)) this.#known.delete(address);
   }
 
   /**
@@ -69,8 +73,8 @@ export class KnownBackends {
    * certain. Addresses that have a delay then stay while they work.
    */
   dropUnlisted(isCertain: boolean, removeAfterMs: DiscoverConfig['removeAfterMs']): void {
-    for (const [address, { hasFailed }] of this.#known)
-      if (isCertain || hasFailed || leavesAtOnce(address, removeAfterMs)) this.#known.delete(address);
+    for (const [address, { failures }] of this.#known)
+      if (isCertain || failures.size > 0 || leavesAtOnce(address, removeAfterMs)) this.#known.delete(address);
   }
 
   /** Applies an answer. Returns the resulting backends, and the number of addresses ignored because of `maxBackends`. */
@@ -167,10 +171,12 @@ export class KnownBackends {
     for (const [address, known] of this.#known) {
       if (known.missingSinceMs === undefined) continue;
       const missingMs = nowMs - known.missingSinceMs;
+      const isDelayed = !isDefault || !this.#isSteady || this.absenceMs > 0 || !isReusable(address);
       const isDue = missingMs >= Math.max(delayMs, subsetDelayMs);
       // After a failure, whatever passes the next check may be another service, and a return is no sign of subsets.
-      if (delayMs === 0 || known.hasFailed || leavesAtOnce(address, removeAfterMs)) this.#known.delete(address);
-      else if (isReplaced && isDue) {
+      const hasFailed = known.failures.size > 0 || (hasStopped(known) && isReusable(address));
+      if (delayMs === 0 || hasFailed || leavesAtOnce(address, removeAfterMs)) this.#known.delete(address);
+      else if (isReplaced && (isDue || !isDelayed)) {
         this.#known.delete(address);
         this.#removed.set(address, known);
       } else if (isDue) this.overdueCount++;
@@ -185,7 +191,7 @@ const leavesAtOnce = (address: string, removeAfterMs: DiscoverConfig['removeAfte
   removeAfterMs === null && isReusable(address);
 
 function newKnown<T extends Known['targets']>(item: DiscoveredItem, targets: T): Known & { targets: T } {
-  return { item, targets, hasFailed: false, stoppedMs: -Infinity };
+  return { item, targets, failures: new Set(), stoppedMs: -Infinity };
 }
 
 function mayComeFrom({ item: { address }, targets }: Known, { name, port, family }: Unresolved): boolean {

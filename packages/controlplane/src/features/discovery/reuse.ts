@@ -13,13 +13,14 @@ export function isUp(state: ReadonlyState, pool: string, address: string): boole
   return state.verdicts.get(backendKey(pool, discoveredId(address) ?? ''))?.probe === 'up';
 }
 
-/** Returns the pool's discovered addresses that fail the check of some node. */
-export function failingAddresses(state: ReadonlyState, pool: string): Set<string> {
-  const failing = new Set<string>();
+/** Returns the pool's discovered addresses that fail the check of some node, each with whether it is down. */
+export function failingAddresses(state: ReadonlyState, pool: string): Map<string, boolean> {
+  const failing = new Map<string, boolean>();
   for (const id of state.discoveries.get(pool)?.backends ?? []) {
     const key = backendKey(pool, id);
     const address = state.backends.get(key)?.config.address;
-    if (address !== undefined && state.observations.get(key)?.some(({ ok }) => !ok)) failing.add(address);
+    if (address !== undefined && state.observations.get(key)?.some(({ ok }) => !ok))
+      failing.set(address, state.verdicts.get(key)?.probe === 'down');
   }
   return failing;
 }

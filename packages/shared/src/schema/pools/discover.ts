@@ -20,7 +20,7 @@ export const DISCOVERED_DEFAULT_COUNT = 100;
 const refreshMs = (description: string) => durationMs(REFRESH_MIN_MS, description);
 const removeAfterMs = durationMs(
   0,
-  'How long a backend stays once its address is missing. If it is not set, a private address leaves at once, and a public one after 30 s. A delay of 30 s also waits until half of the listed addresses are up. With 0, after a refused connection or a failed check, and for the containers of a Docker network, one answer is enough. If a server returns only some of the addresses each time, a delay grows to as much as half an hour.',
+  'How long a backend stays once its address is missing. If it is not set, a private address leaves at once, and a public one after 30 s. A delay of 30 s also waits until half of the listed addresses are up, and then removes a private address at once if the name has had steady answers. With 0, after a refused connection or a failed check, and for the containers of a Docker network, one answer is enough. If a server returns only some of the addresses each time, a delay grows to as much as half an hour.',
 );
 
 export const DiscoverSchema = closed(
