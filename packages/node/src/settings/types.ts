@@ -70,7 +70,7 @@ export interface NodeSettings {
   readonly initialJoinToken: { readonly hash: string; readonly expiresMs: number } | null;
   /** Set if the node has the key of the CA. `tls` and `apiTls` are then null until it has issued its certificate. */
   readonly authority: Authority | null;
-  /** The same holds for a node that derives the CA from `clusterSecret`. */
+  /** True if the node derives the CA from `clusterSecret`. `tls` and `apiTls` are then null until it has issued its certificate. */
   readonly tlsFromSecret: boolean;
   /** The contents of the PEM files. */
   readonly tls: { readonly ca: string; readonly cert: string; readonly key: string } | null;

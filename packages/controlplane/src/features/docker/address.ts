@@ -84,7 +84,10 @@ export function addressOf(
   return { address: formatHostPort({ host: ip, port: port.number }), isOnBridge };
 }
 
-/** A bridge without address translation has a subnet of its own, to which other machines have a route. */
+/**
+ * Whether only the engine's own machine can reach the addresses of this network. That is true of a bridge with address
+ * translation, which is Docker's default. A bridge without it is assumed to be routed from other machines.
+ */
 function isPrivateBridge({ Driver, Options }: Network): boolean {
   const option = (name: string): string | undefined => Options?.[`com.docker.network.bridge.${name}`];
   return Driver === 'bridge' && option('enable_ip_masquerade') !== 'false' && option('gateway_mode_ipv4') !== 'routed';

@@ -50,8 +50,9 @@ export function withVersion(
 }
 
 /**
- * An app's versions count like one of average length, but at least like the newest. Applying a file of the same size
- * therefore never enlarges the configuration, although it adds a version.
+ * Returns what an app's stored versions add to the size of the configuration: the length of the newest, or their total
+ * length divided by the number that an app can keep, if that is more. Applying a file of the same size therefore never
+ * enlarges the configuration, although it adds a version.
  */
 export function sizeOfVersions(versions: readonly VersionContent[]): number {
   const lengths = versions.slice(0, VERSIONS_MAX_COUNT).map(({ app, expansion }) => app.length + expansion.length);

@@ -14,7 +14,10 @@ export function backendFacts(state: ReadonlyState, key: string, local?: RoutedVe
   return { state: backend.config.state, weight: backend.config.weight, verdict };
 }
 
-/** The facts for decisions of the state machine, whose results must not change. See `servedVerdict`. */
+/**
+ * The facts that the state machine uses. Every release must get the same result from a log entry, so they leave out the
+ * rule of `servedVerdict` that a backend must first confirm its role.
+ */
 export function replicatedFacts(state: ReadonlyState, key: string): BackendFacts {
   const row = state.verdicts.get(key);
   return backendFacts(state, key, row && routedVerdict(row));
