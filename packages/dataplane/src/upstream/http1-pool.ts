@@ -42,7 +42,11 @@ export class Http1Pool implements ConnectionOwner, Upstreams {
     this.#settings = new PoolSettings(spec, context);
     const { host, timers } = options;
     this.#dns = new DnsWatch(host, timers, () => this.#closeOutdated());
-    this.#sweeper = new Sweeper(timers, () => this.#sweep());
+    this.#sweeper = new Sweeper(
+      timers,
+      () => this.#sweep(),
+      () => this.#closeOldestIdle(),
+    );
     const serve = (user: UpstreamUser) => user.assigned(this.#take(user, false));
     this.#queue = new WaitingQueue(this.#settings, { ...options, serve });
   }
@@ -89,7 +93,7 @@ export class Http1Pool implements ConnectionOwner, Upstreams {
       const isRecent = this.#options.timers.nowMs - last.idleSinceMs < UPSTREAM_RECENT_MS;
       if (!isRecent || (proof === REUSE_CHECK.reused && !last.isReused)) {
         // Close the oldest idle connection, or the pool would grow by one with each such request.
-        this.#idle[0]?.destroy();
+        this.#closeOldestIdle();
         return undefined;
       }
     }
@@ -161,6 +165,12 @@ export class Http1Pool implements ConnectionOwner, Upstreams {
 
   #closePrivate(): void {
     for (const connection of this.#private) connection.destroy();
+  }
+
+  #closeOldestIdle(): Wire | undefined {
+    const [oldest] = this.#idle;
+    oldest?.destroy();
+    return oldest?.socket;
   }
 
   #closeIdle(): void {

@@ -7,6 +7,7 @@ import { waitFor } from '@flotilla/shared/testing';
 import { afterEach, expect, test } from 'vitest';
 import { startProxy } from '../testing/http-fixture.ts';
 import { rawClient, rawRequest } from '../testing/raw-tcp.ts';
+import { fileBudget } from '../wire/file-budget.ts';
 
 const GET = 'GET / HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n';
 const cleanups: (() => unknown)[] = [];
@@ -77,5 +78,16 @@ test('sends at most one PING between responses, however many requests are cancel
   }
   // On each connection, the first canceled request triggers a PING and the second one closes the connection.
   await waitFor('a PING on each connection', () => backend.pings === 2);
+  expect(backend.sessions).toHaveLength(2);
+});
+
+test('closes an idle connection when file descriptors run short', async () => {
+  const backend = await start(createServer((_request, response) => response.end('ok')));
+  const { port } = await startProxy([backend.port], { upstream: { protocol: 'h2c' } });
+  await rawRequest(port, GET);
+  // A descriptor that is at the limit shows that none are left.
+  while (fileBudget.admitsClient(fileBudget.limit));
+  await waitFor('the close', () => backend.sessions.every(({ closed, destroyed }) => closed || destroyed));
+  expect(await rawRequest(port, GET)).toMatch(/^HTTP\/1.1 200/);
   expect(backend.sessions).toHaveLength(2);
 });

@@ -7,6 +7,7 @@ import type { BackendCredentials } from '@flotilla/shared/runtime';
 import type { Timers } from '../base/timers.ts';
 import type { WindowMemory } from '../http2/window-tuner.ts';
 import { NO_WEBSOCKETS_REMEMBERED_MS, UPSTREAM_SWEEP_MS } from '../limits.ts';
+import type { Wire } from '../wire/wire.ts';
 import { Http1Pool } from './http1-pool.ts';
 import { DnsWatch } from './dns-watch.ts';
 import { findLostAddresses } from './lost-address.ts';
@@ -34,7 +35,11 @@ export class Http2Pool implements Upstreams, SessionPool, StreamPool {
     this.#settings = new PoolSettings(spec, context);
     const { host, timers } = options;
     this.#dns = new DnsWatch(host, timers, () => this.#retireMoved());
-    this.#sweeper = new Sweeper(timers, () => this.#sweep());
+    this.#sweeper = new Sweeper(
+      timers,
+      () => this.#sweep(),
+      () => this.#retireOneIdle(),
+    );
     this.#queue = new WaitingQueue(this.#settings, { ...options, serve: (user) => user.assigned(this.#take(user)) });
   }
 
@@ -125,6 +130,12 @@ export class Http2Pool implements Upstreams, SessionPool, StreamPool {
   sessionClosed(session: UpstreamSession): void {
     const index = this.#sessions.indexOf(session);
     if (index >= 0) this.#sessions.splice(index, 1);
+  }
+
+  #retireOneIdle(): Wire | undefined {
+    const session = this.#sessions.find(({ isReady, isIdle, takesStreams }) => isReady && isIdle && takesStreams);
+    session?.retire();
+    return session?.wire;
   }
 
   #retireMoved(): void {

@@ -22,11 +22,9 @@ export function dialPlain(target: DialTarget, receiver: Receiver): DialedWire {
   return fileBudget.admitsBackend() ? countedAsBackend(openPlain(target, receiver)) : refusedDial();
 }
 
-const backendClosed = (): void => void fileBudget.open.backends--;
-
 export function countedAsBackend(wire: DialedWire): DialedWire {
-  fileBudget.open.backends++;
-  wire.on('close', backendClosed);
+  fileBudget.backendOpened(wire);
+  wire.on('close', () => fileBudget.backendClosed(wire));
   return wire;
 }
 
