@@ -119,13 +119,14 @@ function parseSmall(text: string): unknown {
   if (error?.code === 'MULTIPLE_DOCS')
     throw new Error(`Only one document is allowed, but another starts at line ${error.linePos?.[0].line}, column 1`);
   if (error !== undefined) throw error;
-  const anchors = new Set<string | undefined>();
+  const anchors = new Map<string | undefined, Anchored>();
   const merges = { count: 0 };
   visit(document, {
     Node(_key, node) {
-      if (!isAlias(node)) anchors.add(node.anchor);
-      else if (!anchors.has(node.source))
-        fail('This alias has no anchor before it in the same file', node, node.source);
+      if (isAlias(node)) {
+        const source = anchors.get(node.source);
+        bindAlias(node, source ?? fail('This alias has no anchor before it in the same file', node, node.source));
+      } else anchors.set(node.anchor, node);
       if (!isMap(node)) return;
       const seen = new Set<unknown>();
       for (const { key } of node.items) {
@@ -137,6 +138,17 @@ function parseSmall(text: string): unknown {
     },
   });
   return document.toJS({ maxAliasCount: -1 });
+}
+
+type Anchored = Yaml.Scalar | Yaml.YAMLMap | Yaml.YAMLSeq;
+
+/** The library searches all earlier aliases for the anchor of each one, which takes quadratic time. This leaves it one candidate. */
+function bindAlias(alias: Yaml.Alias, source: Anchored): void {
+  const resolve = alias.resolve.bind(alias);
+  alias.resolve = (document, context) => {
+    if (context !== undefined) context.aliasResolveCache = [source];
+    return resolve(document, context);
+  };
 }
 
 /**
@@ -169,6 +181,12 @@ function checkExpandedSize(root: unknown, maxChars: number): void {
     if (typeof value !== 'object' || value === null) return;
     if (depth > DEPTH_MAX_COUNT)
       throw new FlotillaError('BAD_REQUEST', `the body has more than ${DEPTH_MAX_COUNT} nested levels`);
+    // `for…in` would create a string for each index, which makes it many times slower.
+    if (Array.isArray(value)) {
+      chars += value.length;
+      for (const item of value) visit(item, depth + 1);
+      return;
+    }
     for (const key in value) {
       if (depth === 0) field = key;
       chars += key.length;

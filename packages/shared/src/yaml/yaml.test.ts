@@ -16,6 +16,20 @@ describe.each([
     expect(parse(text)).toHaveProperty('pools.1999.health.path', '/ready');
   });
 
+  it('resolves an alias to the latest anchor with its name', () => {
+    expect(parse('[&a 1, *a, &a [2], *a]')).toEqual([1, 1, [2], [2]]);
+  });
+
+  it('needs about as long for aliases as for plain values', () => {
+    const cpuMsOf = (item: string): number => {
+      const start = process.threadCpuUsage();
+      parse(`a: &a x\nb: [${`${item}, `.repeat(15_000)}]`);
+      return process.threadCpuUsage(start).user / 1_000;
+    };
+    const plainMs = cpuMsOf('aa');
+    expect(cpuMsOf('*a')).toBeLessThan(4 * plainMs + 200);
+  });
+
   it('rejects YAML whose aliases expand to a billion values', () => {
     const levels = Array.from({ length: 9 }, (_, at) => `a${at + 1}: &a${at + 1} [${`*a${at},`.repeat(10)}]`);
     expect(() => parse(['a0: &a0 x', ...levels].join('\n'))).toThrow(/too large when its aliases are expanded/);
