@@ -66,6 +66,7 @@ export const PROBLEM_CODES = [
   'backup-overdue',
   'backend-rejecting',
   'login-unrestricted',
+  'config-too-large',
 ] as const;
 
 export type ProblemCode = (typeof PROBLEM_CODES)[number];

@@ -1,16 +1,19 @@
 /**
  * Keeps the configuration small enough for the memory of the smallest member. Only the node that proposes a write checks
- * this, so a stored configuration always loads. A write that does not enlarge the configuration is always accepted.
+ * this, so a stored configuration always loads. Rollbacks, and writes that only replace values, are accepted above the limit.
  */
 import { type ErrorDetail, FlotillaError } from '@flotilla/shared';
 import { readMemory } from '@flotilla/shared/runtime';
 import { ITEM_BYTES, largestField, sizeLimitBytes, sizeOf } from '@flotilla/shared/schema';
+import type { Finding } from '../node/finding.ts';
 import { callHooks, type ReadonlyState } from '../state-machine/index.ts';
 
 const MIB = 1_048_576;
 /** The size of a file is only an estimate of its stored size, so a write near the limit is planned and measured exactly. */
 const ESTIMATE_RATIO = 0.9;
 const BODY_RATIO = 4;
+/** By how much a write may lengthen existing values above the limit. It covers the renewal of dozens of certificates. */
+const REPLACEMENT_MAX_BYTES = 65_536;
 
 let ownBytes: number | undefined;
 
@@ -50,6 +53,23 @@ export function sizeOfState(state: ReadonlyState): number {
   return bytes;
 }
 
+const rowEntries = new WeakMap<object, number>();
+
+function entriesIn(value: unknown): number {
+  if (typeof value !== 'object' || value === null) return 0;
+  let count = Array.isArray(value) ? value.length : 0;
+  for (const item of Object.values(value)) count += entriesIn(item);
+  return count;
+}
+
+/** Counts the resources, and the entries of all lists in them. */
+function entriesOfState({ listeners, pools, backends, certificates, secrets, steering }: ReadonlyState): number {
+  let count = 0;
+  for (const table of [listeners, pools, backends, certificates, secrets, steering])
+    for (const [, row] of table.entries()) count += 1 + rowEntries.getOrInsertComputed(row, () => entriesIn(row));
+  return count;
+}
+
 /** Returns the field of a write that contributes most to its size. */
 export type Cause = () => ErrorDetail;
 
@@ -57,15 +77,32 @@ export const largestIn =
   (value: unknown): Cause =>
   () => ({ path: largestField(value), message: 'is the largest part of this change' });
 
-/** Throws INVALID_CONFIG if a write would enlarge the configuration to `bytes`, and that is above the limit. */
-export function refuseSize(state: ReadonlyState, bytes: number, cause: Cause): void {
-  if (bytes > limitOf(state) && bytes > sizeOfState(state)) throw tooLarge(state, bytes, cause());
+/**
+ * Throws INVALID_CONFIG if a write would enlarge the configuration beyond the limit. Slightly longer values are allowed if
+ * no entries are added. Repeating that cannot add much, because each value has a maximum length.
+ * `pendingBytes` is what the write adds besides the rows of `after`.
+ */
+export function refuseSize(state: ReadonlyState, after: ReadonlyState, cause: Cause, pendingBytes = 0): void {
+  const bytes = sizeOfState(after) + pendingBytes;
+  if (bytes <= limitOf(state)) return;
+  const addedBytes = bytes - sizeOfState(state);
+  if (addedBytes <= 0) return;
+  if (addedBytes > REPLACEMENT_MAX_BYTES || entriesOfState(after) > entriesOfState(state))
+    throw tooLarge(state, bytes, cause());
 }
 
 /** Like `refuseSize`, for a size that was estimated from a file. */
 export function refuseEstimate(state: ReadonlyState, bytes: number, cause: Cause): void {
   const leastBytes = bytes * ESTIMATE_RATIO;
   if (leastBytes > limitOf(state) && leastBytes > sizeOfState(state)) throw tooLarge(state, bytes, cause());
+}
+
+export function sizeFindings(state: ReadonlyState): Finding[] {
+  const bytes = sizeOfState(state);
+  if (bytes <= limitOf(state)) return [];
+  const remedy = 'Give that node more memory, or make the configuration smaller';
+  const summary = `The configuration has ${inMiB(bytes)}; ${describeLimit(state)}. ${remedy}`;
+  return [{ code: 'config-too-large', subject: 'cluster', summary }];
 }
 
 function describeLimit(state: ReadonlyState): string {

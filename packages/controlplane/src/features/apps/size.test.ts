@@ -5,9 +5,14 @@ import { sizeLimitBytes, sizeOf } from '@flotilla/shared/schema';
 import { seeds } from '@flotilla/shared/testing';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { limitOf, refuseEstimate, sizeOfState } from '../../host/size-limit.ts';
+import { jsonBoundsError } from '../../api/json-bounds.ts';
+import type { ClusterHost, Draft } from '../../host/cluster-host.ts';
+import { bodyMaxBytesOf, limitOf, refuseEstimate, sizeFindings, sizeOfState } from '../../host/size-limit.ts';
+import { Keyring } from '../../secrets/keyring.ts';
+import { admit, preview } from '../configuration/admission.ts';
 import { planDeltaRows, readConfig, stateAfter } from '../configuration/state/index.ts';
 import { parseApp } from './input/parse.ts';
+import { type Proposal, proposeRollback } from './planning/proposal.ts';
 import { refuseEstimatedGrowth, refuseGrowth } from './planning/size.ts';
 import { AppLog } from './testing/app-log.ts';
 
@@ -34,8 +39,9 @@ function announce(log: AppLog, id: string, memoryMiB: number): void {
   log.must({ type: 'member.announce', id, replica, raft, api, version, featureLevel, memoryBytes: memoryMiB * MIB });
 }
 
-function checkExactly(log: AppLog, app: App): void {
-  const proposal = log.propose(app);
+const checkExactly = (log: AppLog, app: App): void => checkProposal(log, log.propose(app));
+
+function checkProposal(log: AppLog, proposal: Proposal): void {
   const rows = planDeltaRows(log.state, proposal.delta);
   if (!rows.ok) throw new Error(rows.message);
   refuseGrowth(log.state, stateAfter(log.state, rows.plan), proposal);
@@ -83,16 +89,65 @@ test('accepts changes above the limit unless they enlarge the configuration', ()
   expect(() => checkExactly(log, heavyApp(30))).toThrow('too large');
 });
 
-test('accepts the complete form of a configuration that is above the limit', () => {
+test('accepts longer values above the limit, but no new entries and no large growth', () => {
   const log = new AppLog();
-  log.applyCluster({
-    listeners: [{ name: 'web', port: 80, protocol: 'http', routes: range(1_200, (at) => ({ pool: `p${at}` })) }],
-    pools: range(1_200, (at) => ({ name: `p${at}`, backends: ['10.0.0.1:80'] })),
-  });
+  log.apply(heavyApp(30));
   announce(log, 'n1', 256);
-  expect(sizeOfState(log.state)).toBeGreaterThan(limitOf(log.state));
+  const withBackends = (...addresses: string[]): App => ({
+    ...heavyApp(30),
+    backends: addresses.map((address, at) => ({ id: `b${at + 1}`, address })),
+  });
+  checkExactly(log, withBackends('10.0.0.100:8080'));
+  expect(() => checkExactly(log, withBackends('10.0.0.1:80', '10.0.0.2:80'))).toThrow('too large');
+  log.apply(appOf(30, 9, 'a'.repeat(3_500)));
+  expect(() => checkExactly(log, heavyApp(30))).toThrow('too large');
+});
+
+test('accepts the rollback of an app above the limit', () => {
+  const log = new AppLog();
+  for (const hostsCount of [30, 1]) log.apply(heavyApp(hostsCount));
+  announce(log, 'n1', 256);
+  expect(() => checkExactly(log, heavyApp(30))).toThrow('too large');
+  checkProposal(log, proposeRollback(log.state, 'shop', undefined, { node: log.node }));
+});
+
+const clusterOf = (count: number) => ({
+  listeners: [{ name: 'web', port: 80, protocol: 'http', routes: range(count, (at) => ({ pool: `p${at}` })) }],
+  pools: range(count, (at) => ({ name: `p${at}`, backends: ['10.0.0.1:80'] })),
+});
+
+test('accepts the complete form of a configuration that is above the limit, and reports a problem', () => {
+  const log = new AppLog();
+  log.applyCluster(clusterOf(1_200));
+  announce(log, 'n1', 512);
+  expect(sizeFindings(log.state)).toEqual([]);
+  announce(log, 'n1', 256);
+  const summary = expect.stringMatching(/node n1 has 256 MiB of memory. Give that node more memory/);
+  expect(sizeFindings(log.state)).toEqual([{ code: 'config-too-large', subject: 'cluster', summary }]);
+  const document = readConfig(log.state);
   const cause = () => ({ path: '', message: '' });
-  expect(detailsOf(() => refuseEstimate(log.state, sizeOf(readConfig(log.state)), cause))).toEqual([]);
+  expect(detailsOf(() => refuseEstimate(log.state, sizeOf(document), cause))).toEqual([]);
+  const maxBytes = bodyMaxBytesOf(log.state);
+  for (const body of [JSON.stringify(document, null, 2), JSON.stringify({ document, merged: document })]) {
+    expect(body.length).toBeLessThan(maxBytes);
+    expect(jsonBoundsError(body, maxBytes)).toBeNull();
+  }
+});
+
+test('accepts the rollback of the configuration above the limit, as a command and as a document', async () => {
+  const log = new AppLog();
+  log.applyCluster(clusterOf(1_400));
+  const [{ revision }, document] = [log.state.meta, readConfig(log.state)];
+  log.applyCluster(clusterOf(1_100));
+  announce(log, 'n1', 256);
+  const host = { state: log.state, read: async () => {} } as unknown as ClusterHost;
+  const sealing = { keyring: new Keyring({ keys: [], clusterSecret: '', clusterName: 'test' }), required: false };
+  const replacement: Draft = { type: 'config.replace', document };
+  for (const check of [admit, preview]) {
+    await expect(check(host, sealing, replacement)).rejects.toThrow('too large');
+    await check(host, sealing, replacement, { restores: true });
+    await check(host, sealing, { type: 'config.rollback', revision });
+  }
 });
 
 test.for(seeds({ few: 1, many: 20 }))(

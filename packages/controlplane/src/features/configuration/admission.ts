@@ -35,15 +35,27 @@ export interface Admission {
   readonly plan: ConfigPlan | null;
 }
 
+interface Options {
+  readonly needsPlan?: boolean;
+  /** Set for a rollback that is sent as a document. No rollback is refused for its size. */
+  readonly restores?: boolean;
+}
+
 /**
  * Throws INVALID_CONFIG, or CONFLICT if an older member would not understand the change. Planning is slow for a large
  * configuration, so without `needsPlan` it is skipped unless the change may have certificates or secrets, or may
  * exceed the size limit.
  */
-export async function admit(host: ClusterHost, sealing: Sealing, given: Draft, needsPlan = false): Promise<Admission> {
+export async function admit(
+  host: ClusterHost,
+  sealing: Sealing,
+  given: Draft,
+  { needsPlan = false, restores = false }: Options = {},
+): Promise<Admission> {
   // The change may refer to a revision or a secret that was just stored through another node.
   const isRollback = given.type === 'config.rollback';
   if (isRollback) await host.read('linearizable');
+  if (!restores) refuseLargeInput(host.state, contentOf(given));
   const draft = markAdmitted(sealAndCheck(host.state, sealing, given));
   if (!needsPlan && (mayHaveSecrets(draft) || mayExceedSize(host.state, draft))) await host.read('linearizable');
   else if (!needsPlan && !isRollback && !hasCertificates(draft)) return { draft, plan: null };
@@ -57,19 +69,25 @@ export async function admit(host: ClusterHost, sealing: Sealing, given: Draft, n
     const { code, message, details } = mismatch?.ok === false ? mismatch : planned;
     throw new FlotillaError(code, message, { details });
   }
-  refuseGrowth(host.state, given, planned.plan);
+  if (!restores) refuseGrowth(host.state, given, planned.plan);
   await checkPlan(host.state, sealing, planned.plan, false);
   return { draft, plan: planned.plan };
 }
 
 /** Validates a change and returns its diff without proposing it. */
-export async function preview(host: ClusterHost, sealing: Sealing, given: Draft): Promise<DryRunResponse> {
+export async function preview(
+  host: ClusterHost,
+  sealing: Sealing,
+  given: Draft,
+  { restores = false }: Pick<Options, 'restores'> = {},
+): Promise<DryRunResponse> {
   const { ifMatch } = given as { readonly ifMatch?: number };
   const { revision } = host;
   if (ifMatch !== undefined && ifMatch !== revision) throw revisionMismatch(revision);
+  if (!restores) refuseLargeInput(host.state, contentOf(given));
   const planned = previewConfigCommand(host.state, commandOf(sealAndCheck(host.state, sealing, given)));
   if (!planned.ok) throw new FlotillaError(planned.code, planned.message, { details: planned.details });
-  refuseGrowth(host.state, given, planned.plan);
+  if (!restores) refuseGrowth(host.state, given, planned.plan);
   // Warnings about unchanged certificates are useful too, as long as there are few.
   const found = await checkPlan(host.state, sealing, planned.plan, !host.hasLargeConfig);
   const { changed, created, summary, diff } = planned;
@@ -83,7 +101,6 @@ export async function preview(host: ClusterHost, sealing: Sealing, given: Draft)
 }
 
 function sealAndCheck(state: ReadonlyState, sealing: Sealing, given: Draft): Draft {
-  refuseLargeInput(state, contentOf(given));
   const draft = sealDraft(sealing, given);
   const value = draft.type === 'config.rollback' ? readRollback(state, draft) : contentOf(draft);
   refuseContentErrors({ kind: 'kind' in draft ? draft.kind : 'document', value }, () => readConfig(state));
@@ -104,9 +121,9 @@ function mayExceedSize(state: ReadonlyState, draft: Draft): boolean {
 }
 
 function refuseGrowth(state: ReadonlyState, draft: Draft, plan: ConfigPlan): void {
-  // Backends must be drained and weighted whatever the size is.
-  if (draft.type !== 'backend.set')
-    refuseSize(state, sizeOfState(stateAfter(state, plan)), largestIn(contentOf(draft)));
+  // Backends must be drained and weighted, and mistakes undone, whatever the size is.
+  if (draft.type === 'backend.set' || draft.type === 'config.rollback') return;
+  refuseSize(state, stateAfter(state, plan), largestIn(contentOf(draft)));
 }
 
 function checkPlan(state: ReadonlyState, { keyring }: Sealing, plan: ConfigPlan, warnsOfAll: boolean) {

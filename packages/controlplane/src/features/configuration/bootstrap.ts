@@ -24,7 +24,7 @@ export function bootstrapTask(host: ClusterHost, seedConfig: unknown, sealing: S
       const draft = { type: 'config.replace', document, ifMatch: 0 } as const;
       checkLoginDecisions(host.state, draft);
       // Plug-ins, ports and BGP nodes are not checked, because the other members may not have started yet.
-      await host.proposeOwn((await admit(host, sealing, draft, true)).draft);
+      await host.proposeOwn((await admit(host, sealing, draft, { needsPlan: true })).draft);
       log.info({ revision: host.revision }, 'initial configuration applied');
       if (/\$\{[A-Za-z_]/.test(JSON.stringify(draft.document)))
         log.warn('the initial configuration contains variables, which only flotilla apply --expand-env substitutes');

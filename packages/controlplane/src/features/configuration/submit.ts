@@ -65,7 +65,7 @@ export async function submit(
   if (guard !== null) await needGuardLevel(host);
   if (!isRollback) checkLoginDecisions(host.state, given);
   if (dryRun === true) {
-    const result = await preview(host, context.sealing, given);
+    const result = await preview(host, context.sealing, given, { restores: isRollback });
     const bgpWarnings = checkBgpNodes(host, given, force);
     const found = await Promise.all([context.checkChange(request, given), takenPorts(context, request, given)]);
     checkSingleRoute(host.state, given, force);
@@ -78,7 +78,7 @@ export async function submit(
   // A new cluster starts at the lowest feature level, which is raised once all members have reported theirs.
   if (ahead?.isSoon === true && ahead.isAll) await whenLevel(host, ahead.level);
   const isLarge = given.type === 'config.replace' && hasLargeBody(request);
-  const { draft, plan } = await admit(host, context.sealing, given, isLarge);
+  const { draft, plan } = await admit(host, context.sealing, given, { needsPlan: isLarge, restores: isRollback });
   checkBgpNodes(host, draft, force);
   const unchecked = isRollback ? [] : await refuseOpeningDraft(host, draft, plan);
   await context.checkChange(request, draft);

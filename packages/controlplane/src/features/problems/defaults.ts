@@ -31,6 +31,7 @@ export const DEFAULTS: Readonly<Record<ProblemCode, Defaults>> = {
   'pool-overloaded': warning('top --clients', 'Requests wait in a queue, at first only those of heavy users.'),
   'node-overloaded': critical('top --clients', 'Some clients are refused.'),
   'memory-low': warning('top --clients', 'Responses are slower.'),
+  'config-too-large': warning('members', 'Changes that add to it are refused, and that node may run out of memory.'),
   'node-down': warning('doctor', OTHER_NODES),
   'node-not-ready': warning('doctor', OTHER_NODES),
   'node-incomplete': warning(

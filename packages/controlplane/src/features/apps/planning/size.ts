@@ -12,6 +12,13 @@ interface Given {
   readonly prefix: string;
 }
 
+interface Change {
+  readonly targets: readonly Given[];
+  readonly records: readonly AppRecord[];
+  /** Set for a rollback. */
+  readonly restores?: number;
+}
+
 function causeOf(apps: readonly Given[]): Cause {
   return () => {
     const sizes = apps.map((given) => ({ ...given, size: measureApp(given.app) }));
@@ -47,15 +54,12 @@ export function refuseEstimatedGrowth(state: ReadonlyState, apps: readonly Given
 }
 
 /** `after` has the resources of the change, but not yet its versions. */
-export function refuseGrowth(
-  state: ReadonlyState,
-  after: ReadonlyState,
-  { targets, records }: { readonly targets: readonly Given[]; readonly records: readonly AppRecord[] },
-): void {
-  let bytes = sizeOfState(after);
+export function refuseGrowth(state: ReadonlyState, after: ReadonlyState, { targets, records, restores }: Change): void {
+  if (restores !== undefined) return;
+  let bytes = 0;
   for (const { name, version } of records) {
     const { versions = [] } = state.apps.get(name) ?? {};
     if (version !== undefined) bytes += sizeOfVersions([version, ...versions]) - sizeOfVersions(versions);
   }
-  refuseSize(state, bytes, causeOf(targets));
+  refuseSize(state, after, causeOf(targets), bytes);
 }
