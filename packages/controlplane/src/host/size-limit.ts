@@ -5,7 +5,6 @@
 import { type ErrorDetail, FlotillaError } from '@flotilla/shared';
 import { readMemory } from '@flotilla/shared/runtime';
 import { ITEM_BYTES, largestField, sizeLimitBytes, sizeOf } from '@flotilla/shared/schema';
-import type { Finding } from '../node/finding.ts';
 import { callHooks, type ReadonlyState } from '../state-machine/index.ts';
 
 const MIB = 1_048_576;
@@ -97,12 +96,12 @@ export function refuseEstimate(state: ReadonlyState, bytes: number, cause: Cause
   if (leastBytes > limitOf(state) && leastBytes > sizeOfState(state)) throw tooLarge(state, bytes, cause());
 }
 
-export function sizeFindings(state: ReadonlyState): Finding[] {
+/** Says by how much the configuration is above the limit and what to do, or returns null if it fits. */
+export function describeExcess(state: ReadonlyState): string | null {
   const bytes = sizeOfState(state);
-  if (bytes <= limitOf(state)) return [];
+  if (bytes <= limitOf(state)) return null;
   const remedy = 'Give that node more memory, or make the configuration smaller';
-  const summary = `The configuration has ${inMiB(bytes)}; ${describeLimit(state)}. ${remedy}`;
-  return [{ code: 'config-too-large', subject: 'cluster', summary }];
+  return `The configuration has ${inMiB(bytes)}; ${describeLimit(state)}. ${remedy}`;
 }
 
 function describeLimit(state: ReadonlyState): string {

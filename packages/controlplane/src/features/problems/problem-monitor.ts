@@ -3,7 +3,7 @@
  * on demand. A healthy node otherwise only reads its own findings every few seconds.
  */
 import { conditionOf, type Problem, type RemovedNames, type RoutingSnapshot } from '@flotilla/shared';
-import { sizeFindings } from '../../host/size-limit.ts';
+import { describeExcess } from '../../host/size-limit.ts';
 import type { NodeServices } from '../../node/feature.ts';
 import type { Finding } from '../../node/finding.ts';
 import type { Member } from '../../node/member.ts';
@@ -162,9 +162,10 @@ export class ProblemMonitor {
   #findInFeatures(): Finding[] {
     const { state } = this.#member.host;
     const found = this.#node.features().flatMap((feature) => feature.clusterFindings?.(state) ?? []);
+    const excess = describeExcess(state);
+    if (excess !== null) found.push({ code: 'config-too-large', subject: 'cluster', summary: excess });
     // Providers add resources without creating a revision.
-    if (state.meta.revision > 0 || state.listeners.size + state.pools.size > 0)
-      return [...found, ...sizeFindings(state)];
+    if (state.meta.revision > 0 || state.listeners.size + state.pools.size > 0) return found;
     return [...found, { code: 'not-configured', subject: 'cluster', summary: 'The cluster has no configuration yet' }];
   }
 
