@@ -1,10 +1,8 @@
-/** The table in `feature-levels.ts` is the only place that knows the feature levels and the code that serves old ones. */
-import { existsSync } from 'node:fs';
-import { join } from 'node:path';
+/** The table in `feature-levels.ts` is the only place that knows the feature levels. */
 import { FEATURE_LEVELS, LEVEL_OF, RELEASED_LEVELS } from '@flotilla/shared';
 import { expect, test } from 'vitest';
 import { VERSION } from '../../scripts/versions.ts';
-import { isTest, read, report, root, sourceFiles, withoutComments } from './workspace.ts';
+import { isTest, read, report, sourceFiles, withoutComments } from './workspace.ts';
 
 const TABLE = 'packages/shared/src/feature-levels.ts';
 /** Level 1 is that of a new cluster, and no feature depends on it. */
@@ -19,22 +17,10 @@ const LEVEL_NUMBER = new RegExp(
   ].join('|'),
   'g',
 );
-/** These files name a release in a comment, but would have the same code without that release. */
-const ONLY_MENTIONS = [
-  'packages/controlplane/src/state/held-version.ts',
-  'packages/node/src/version.ts',
-  'packages/raft/src/core/messages.ts',
-  'packages/raft/src/driver/raft-node.ts',
-  'packages/store/src/log/heartbeats.ts',
-  'packages/store/src/log/records.ts',
-];
 
 const sources = sourceFiles()
   .filter((path) => path !== TABLE && !isTest(path) && !path.includes('/testing/'))
-  .map((path) => ({ path, text: read(path), code: withoutComments(read(path)) }));
-const listed = FEATURE_LEVELS.flatMap(({ shims, fallbacks }) => [...shims, ...fallbacks]).map(
-  (path) => `packages/${path}`,
-);
+  .map((path) => ({ path, code: withoutComments(read(path)) }));
 
 test('lists consecutive levels, of which only the last is not released and belongs to the current version', () => {
   const levels = FEATURE_LEVELS.map(({ level }) => level);
@@ -72,19 +58,4 @@ test('finds no constant for a feature level and no comparison with its number ou
     (code.match(LEVEL_NUMBER) ?? []).map((hit) => `${path}: ${hit}`),
   );
   expect(report(problems, `name the feature in ${TABLE}, and use LEVEL_OF.NAME`)).toBe('');
-});
-
-test('finds every file that the table lists as compatibility code', () => {
-  const problems = [...listed, ...ONLY_MENTIONS].filter((path) => !existsSync(join(root, path)));
-  expect(report(problems, `correct the path in ${TABLE} or in this test`)).toBe('');
-});
-
-test('requires the table to list each file whose comments name a release, unless the file uses LEVEL_OF', () => {
-  const versions = RELEASED_LEVELS.map(({ version }) => version.replaceAll('.', '\\.')).join('|');
-  const mention = new RegExp(String.raw`^\s*(?://|/?\*).*(?<![\d.])(?:${versions})(?!\.?\d)`, 'm');
-  const problems = sources
-    .filter(({ text, code }) => mention.test(text) && !code.includes('LEVEL_OF.'))
-    .map(({ path }) => path)
-    .filter((path) => !listed.includes(path) && !ONLY_MENTIONS.includes(path));
-  expect(report(problems, `add it to the shims or fallbacks of the last level that needs it, in ${TABLE}`)).toBe('');
 });

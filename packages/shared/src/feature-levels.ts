@@ -1,5 +1,5 @@
 /**
- * The feature levels: the release that each belongs to, what it introduced, and the code that remains only for its sake.
+ * The feature levels: the release that each belongs to, and what it introduced.
  * docs/versions.md explains how to add to this table.
  */
 
@@ -11,10 +11,6 @@ interface LevelRow {
   readonly commit: string | null;
   /** The behavior that starts at this level, by its name in `LEVEL_OF`. Fields and commands declare their own level. */
   readonly features: Readonly<Record<string, string>>;
-  /** Files below `packages` that exist only for programs or data of this level and lower ones. */
-  readonly shims: readonly string[];
-  /** Files that have a part with that purpose, which no use of `LEVEL_OF` reveals. */
-  readonly fallbacks: readonly string[];
 }
 
 export const FEATURE_LEVELS = [
@@ -23,20 +19,6 @@ export const FEATURE_LEVELS = [
     version: '0.1.0',
     commit: '43d2a31cdb72cc55f149d9c9b573f464fb11c7df',
     features: {},
-    shims: [],
-    fallbacks: [
-      'cli/src/commands/configuration/apply-proposal.ts',
-      'cli/src/commands/configuration/rollback.ts',
-      'cli/src/commands/inspect/cluster.ts',
-      'cli/src/commands/inspect/explain.ts',
-      'cli/src/commands/inspect/watch.ts',
-      'cli/src/commands/operations/operate.ts',
-      'cli/src/document/revision-line.ts',
-      'cli/src/output/pools-down.ts',
-      'controlplane/src/features/configuration/resource-routes.ts',
-      'controlplane/src/rpc/delegated-call.ts',
-      'node/src/threads/control-thread-data.ts',
-    ],
   },
   {
     level: 4,
@@ -49,24 +31,6 @@ export const FEATURE_LEVELS = [
       callKeys: 'Members announce the key that authenticates their calls to other nodes.',
       healing: 'A fenced replica can replace itself.',
     },
-    shims: [],
-    fallbacks: [
-      'cli/src/client/may-stop.ts',
-      'cli/src/commands/inspect/explain.ts',
-      'cli/src/commands/inspect/steering.ts',
-      'cli/src/commands/operations/rolling-restart.ts',
-      'cli/src/doctor/cluster.ts',
-      'controlplane/src/features/configuration/state/reads.ts',
-      'controlplane/src/features/discovery/dns-store.ts',
-      'controlplane/src/features/locks/state/lease-voters.ts',
-      'controlplane/src/features/sessions/cursors.ts',
-      'controlplane/src/features/steering/flow-sync.ts',
-      'controlplane/src/features/steering/last-route.ts',
-      'shared/src/schema/limits.ts',
-      'steering/src/addresses/address-layer.ts',
-      'steering/src/system/rtnetlink.ts',
-      'store/src/log/ownership.ts',
-    ],
   },
   {
     level: 5,
@@ -87,18 +51,6 @@ export const FEATURE_LEVELS = [
       busyAnnouncements: 'A node announces to its Raft peers that it may be unresponsive.',
       externalLogDrain: 'A drain needs no majority of the nodes if the log is in a database.',
     },
-    shims: [],
-    fallbacks: [
-      'cli/src/doctor/local-paths.ts',
-      'cli/src/helm/machines.ts',
-      'cli/src/helm/rollout.ts',
-      'controlplane/src/features/configuration/state/secrecy.ts',
-      'controlplane/src/features/logins/index.ts',
-      'dashboard/src/web/cluster/guards.ts',
-      'dataplane/src/base/spool-disk.ts',
-      'dataplane/src/filters/oidc/cookies.ts',
-      'node/src/threads/control-thread.ts',
-    ],
   },
   {
     level: 6,
@@ -110,26 +62,6 @@ export const FEATURE_LEVELS = [
       acmeDetails: 'Failures and renewal windows are stored with their optional fields.',
       newestAddressMoves: 'Rebalancing moves the address with the newest lease.',
     },
-    shims: [
-      'controlplane/src/features/guards/state/merge-level-6.ts',
-      'controlplane/src/features/guards/state/undo-level-6.ts',
-    ],
-    fallbacks: [
-      'cli/src/helm/machines.ts',
-      'controlplane/src/features/guards/state/series.ts',
-      'controlplane/src/features/membership/member-expiry.ts',
-      'controlplane/src/features/steering-checks/index.ts',
-      'controlplane/src/secrets/session-names.ts',
-      'dashboard/src/web/shell/guard-banner.tsx',
-      'dataplane/src/affinity/shared-pin-table.ts',
-      'dataplane/src/request/file-access.ts',
-      'kubernetes/src/gateway/references.ts',
-      'node/src/run-node.ts',
-      'shared/src/contract/health-overlay.ts',
-      'shared/src/contract/kernel.ts',
-      'steering/src/addresses/gate-rules.ts',
-      'steering/src/kernel/flow-table.ts',
-    ],
   },
   {
     level: 7,
@@ -163,32 +95,6 @@ export const FEATURE_LEVELS = [
       minimumLeaseTtl: 'A renewal in the log can extend a short lease with `minTtlMs`.',
       standbyAmongVoters: 'The standby of an address is preferably a voter of its lease.',
     },
-    shims: [
-      'controlplane/src/features/permits/older-loans.ts',
-      'controlplane/src/features/quotas/fixed-claims.ts',
-      'kubernetes/src/legacy-owners.ts',
-    ],
-    fallbacks: [
-      'cli/src/client/may-stop.ts',
-      'cli/src/commands/inspect/watch.ts',
-      'cli/src/commands/operations/backend-state.ts',
-      'cli/src/commands/operations/upgrade.ts',
-      'cli/src/document/concurrent-changes.ts',
-      'cli/src/document/file-base.ts',
-      'cli/src/document/lineage.ts',
-      'controlplane/src/features/backend-usage/cluster-usage.ts',
-      'controlplane/src/features/quotas/hub/messages.ts',
-      'controlplane/src/features/quotas/messages.ts',
-      'controlplane/src/features/sites/checker.ts',
-      'controlplane/src/features/traffic/current-routes.ts',
-      'controlplane/src/rpc/peers.ts',
-      'kubernetes/src/denied-kinds.ts',
-      'kubernetes/src/gateway/route-status.ts',
-      'kubernetes/src/ingress/ingress-class.ts',
-      'node/src/settings/types.ts',
-      'shared/src/contract/threads.ts',
-      'shared/src/quotas/quotas.ts',
-    ],
   },
   {
     level: 8,
@@ -211,13 +117,6 @@ export const FEATURE_LEVELS = [
       cookieScopes: 'Pools can share sessions through the `scopes` of their cookies.',
       sharedZoneWarnings: 'Warnings consider that names in a shared zone are validated with dns-01.',
     },
-    shims: [],
-    fallbacks: [
-      'controlplane/src/features/traces/failure-routes.ts',
-      'cli/src/output/addresses.ts',
-      'cli/src/output/problems.ts',
-      'cli/src/top/rates.ts',
-    ],
   },
   {
     level: 9,
@@ -237,16 +136,6 @@ export const FEATURE_LEVELS = [
       failureKinds: 'Failed checks have a kind, and a backend that is only busy keeps its connections.',
       adaptivePools: 'Pools can be adaptive, and a backend that serves requests stays up although its checks time out.',
     },
-    shims: [
-      'cli/src/commands/operations/deploy/lease-ledger.ts',
-      'controlplane/src/features/deployments/deploy-markers.ts',
-    ],
-    fallbacks: [
-      'controlplane/src/features/teams/checks.ts',
-      'cli/src/apps/serving.ts',
-      'cli/src/releases/prober.ts',
-      'controlplane/src/features/deployments/findings.ts',
-    ],
   },
   {
     level: 10,
@@ -266,8 +155,6 @@ export const FEATURE_LEVELS = [
       dnsProviders: "The leader publishes dns-01 challenges in the user's DNS, and the log lists those records.",
       discoveryFailures: 'Nodes tell the leader about each failed connection to a backend from DNS.',
     },
-    shims: [],
-    fallbacks: ['cli/src/commands/operations/deploy/command.ts'],
   },
   {
     level: 11,
@@ -281,13 +168,6 @@ export const FEATURE_LEVELS = [
       coveredNames: 'A name that a wildcard of its certificate covers causes no warning about its challenge.',
       outagePages: 'A rollback keeps the cached pages of a pool whose backends are all down.',
     },
-    shims: ['shared/src/runtime/plaintext-gate.ts'],
-    fallbacks: [
-      'cli/src/helm/machines.ts',
-      'cli/src/helm/release.ts',
-      'cli/src/helm/start.ts',
-      'raft/src/transport/outgoing.ts',
-    ],
   },
   {
     level: 12,
@@ -301,8 +181,6 @@ export const FEATURE_LEVELS = [
       poolDefaults: 'The default health check, the scope of a limit and the removal of private addresses change.',
       memberMemory: 'Members announce their memory, which limits the size of the configuration and its history.',
     },
-    shims: [],
-    fallbacks: [],
   },
 ] as const satisfies readonly LevelRow[];
 
