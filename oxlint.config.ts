@@ -125,6 +125,7 @@ interface ImportPattern {
 export const pureControlPlane = [
   'state/**/*.ts',
   'state-machine/**/*.ts',
+  'migrations/**/*.ts',
   'state.ts',
   'features/state.ts',
   'features/*/state/**/*.ts',
@@ -133,7 +134,7 @@ export const pureControlPlane = [
 
 /** Rejects relative imports that match `paths`, unless they lead to a pure file of the control plane or match one of `allowed`. */
 function onlyPureFiles(paths: string, ...allowed: string[]): ImportPattern {
-  const exceptions = ['**/state/**', '**/features/state.ts', '**/limits.ts', ...allowed];
+  const exceptions = ['**/state/**', '**/migrations/**', '**/features/state.ts', '**/limits.ts', ...allowed];
   return { group: [paths, ...exceptions.map((glob) => `!${glob}`)], message: `${pure} It may import only pure files.` };
 }
 

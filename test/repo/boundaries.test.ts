@@ -110,6 +110,8 @@ describe.each([
   const folderOf = (path: string): string => {
     const relative = path.replace(sources, '');
     if (/^features\/(state\.ts$|[\w-]+\/state\/)/.test(relative)) return 'features/*/state';
+    // The state of a feature and its migrations use each other.
+    if (relative.startsWith('migrations/')) return 'features/*/state';
     return /^([\w-]+)\//.exec(relative)?.[1] ?? '';
   };
   const section = read(sources.replace('src/', 'README.md')).split('\n## Layers\n')[1]?.split('\n## ')[0] ?? '';

@@ -22,7 +22,8 @@ const KNOWN_TO_CORE = [
   'state-machine/essential.ts uses the command guard.shift',
 ];
 
-const featureOf = (path: string): string | undefined => /^features\/([\w-]+)\//.exec(path)?.[1];
+/** A folder in `migrations` belongs to the feature of the same name. */
+const featureOf = (path: string): string | undefined => /^(?:features|migrations)\/([\w-]+)\//.exec(path)?.[1];
 const entryOf = (feature: string): string => `features/${feature}/index.ts`;
 const pureEntryOf = (feature: string): string => `features/${feature}/state/index.ts`;
 

@@ -4,13 +4,13 @@ import { redactHistory } from '../features/configuration/state/index.ts';
 import { auditRow, historyRow, writeAuditRow, writeHistoryRow } from '../state/change.ts';
 import { commandSchema } from '../state/command-schema.ts';
 import type { CoreCommand } from '../state/commands.ts';
-import { applyRaise } from '../state/feature-level.ts';
 import type { StateFeature } from '../state/feature.ts';
 import { JournalTable } from '../state/journal-table.ts';
 import { unredacted } from '../state/secrecy.ts';
 import type { CoreTables } from '../state/state.ts';
 import { Table } from '../state/table.ts';
 import { selectHashing } from './hashing.ts';
+import { applyRaise } from './raise.ts';
 import { applyTick } from './tick.ts';
 
 export const coreState: StateFeature<CoreCommand, CoreTables> = {

@@ -6,21 +6,17 @@
  */
 import { LEVEL_OF } from '@flotilla/shared';
 import type { KeptSetting } from '@flotilla/shared/schema';
-import type { FeaturesRaise } from './commands.ts';
-import { type Context, ok, refuse } from './context.ts';
-import { callHooks } from './feature.ts';
-import { recordAudit, startLastingAudit } from './journal.ts';
-import type { CommandResult } from './result.ts';
 import type { FeatureRow } from './rows.ts';
 import type { ReadonlyState, State } from './state.ts';
 
 /** The level of a new cluster. Every version supports it. */
 export const FIRST_LEVEL = 1;
-const ROW = 'cluster';
-const VOTERS_DEFAULT_COUNT = 5;
+/** The key of the only row in the table `features`. */
+export const FEATURE_ROW = 'cluster';
+export const VOTERS_DEFAULT_COUNT = 5;
 
 /** The level of each setting, and the field of the row that marks a cluster which was upgraded to that level. */
-const INTRODUCED = {
+export const INTRODUCED = {
   limitTakeover: { level: LEVEL_OF.limitTakeover, mark: 'strictLimits' },
   adaptive: { level: LEVEL_OF.adaptivePools, mark: 'plainPools' },
 } as const satisfies Record<KeptSetting, { level: number; mark: keyof FeatureRow }>;
@@ -29,54 +25,30 @@ type LevelState = Pick<ReadonlyState, 'features' | 'members'>;
 
 /** Returns the cluster's current feature level, which never decreases. */
 export function clusterLevel(state: LevelState): number {
-  return state.features.get(ROW)?.level ?? FIRST_LEVEL;
+  return state.features.get(FEATURE_ROW)?.level ?? FIRST_LEVEL;
 }
 
 /** The number of voters unless one is configured. An upgrade alone takes no member's vote away. */
 export function defaultVoterCount(state: LevelState): number {
-  return state.features.get(ROW)?.allVote ? Infinity : VOTERS_DEFAULT_COUNT;
+  return state.features.get(FEATURE_ROW)?.allVote ? Infinity : VOTERS_DEFAULT_COUNT;
 }
 
 /** Call this when a number of voters is set, so that a later document without it does not make every member vote. */
 export function endAllVote({ features }: State): void {
-  const row = features.get(ROW);
+  const row = features.get(FEATURE_ROW);
   if (!row?.allVote) return;
   const { allVote: _ended, ...rest } = row;
-  features.set(ROW, rest);
+  features.set(FEATURE_ROW, rest);
 }
 
 /** The value of a setting unless it is set: on in a new cluster, and off if the cluster is older than the setting. */
 export function settingDefault(state: LevelState, name: KeptSetting): boolean {
   const { level, mark } = INTRODUCED[name];
-  return clusterLevel(state) >= level && state.features.get(ROW)?.[mark] !== true;
+  return clusterLevel(state) >= level && state.features.get(FEATURE_ROW)?.[mark] !== true;
 }
 
 export function isSettingOn(state: LevelState & Pick<ReadonlyState, 'settings'>, name: KeptSetting): boolean {
   return state.settings.get('settings')?.[name] ?? settingDefault(state, name);
-}
-
-export function applyRaise(context: Context, { level }: FeaturesRaise): CommandResult {
-  const { state } = context;
-  const previous = clusterLevel(state);
-  if (level <= previous) return ok(context, false);
-  const rows = [...state.members.entries()].map(([, row]) => row);
-  const behind = rows.filter((row) => row.featureLevel < level).map((row) => row.id);
-  if (rows.length === 0 || behind.length > 0) {
-    return refuse(context, 'CONFLICT', `not every member speaks feature level ${level}: ${behind.join(', ')}`);
-  }
-  // A new cluster goes from the first level directly to that of its version.
-  const isUpgradeTo = (target: number) => previous > FIRST_LEVEL && previous < target && level >= target;
-  const allVote =
-    state.features.get(ROW)?.allVote ?? (isUpgradeTo(LEVEL_OF.voters) && rows.length > VOTERS_DEFAULT_COUNT);
-  const marks = Object.values(INTRODUCED)
-    .filter(({ level: target, mark }) => state.features.get(ROW)?.[mark] ?? isUpgradeTo(target))
-    .map(({ mark }) => [mark, true] as const);
-  const inherited = { ...(allVote ? { allVote } : {}), ...Object.fromEntries(marks) };
-  state.features.set(ROW, { level, index: context.index, ...inherited });
-  callHooks(state, 'onLevelRaised', context, previous);
-  recordAudit(context, 'cluster', `feature level ${level}`);
-  if (level >= LEVEL_OF.lastingAudit) startLastingAudit(state);
-  return ok(context, true);
 }
 
 /**

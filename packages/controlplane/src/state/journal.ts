@@ -42,11 +42,6 @@ function addAudit({ audit, lastingAudit }: State, change: Change): void {
   if (lastingAudit.size > AUDIT_MAX_COUNT) lastingAudit.deleteOldest();
 }
 
-/** From now on, changes of weights displace no other rows. The audit trail must not be empty. */
-export function startLastingAudit({ audit, lastingAudit }: State): void {
-  if (lastingAudit.size === 0) for (const [key, row] of audit.entries()) lastingAudit.set(key, row);
-}
-
 /** Returns the audit trail, newest first. */
 export function readAudit(state: ReadonlyState): AuditRow[] {
   const own = new Map([...state.lastingAudit.entries(), ...state.audit.entries()]).values();

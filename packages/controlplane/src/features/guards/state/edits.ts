@@ -155,3 +155,15 @@ export function pathText(document: unknown, path: readonly string[]): string {
   });
   return parts.join('').slice(1);
 }
+
+/** Returns a function that takes from the edits of a guard what an accepted change has written. */
+export function remainingAfter(accepted: readonly Edit[]): (edits: readonly Edit[]) => Edit[] {
+  const overlap = overlapWith(accepted);
+  // Changing the weight or state of a new backend does not accept the backend.
+  const isLoad = ({ path }: Edit): boolean => path[2] === 'backends' && ['weight', 'state'].includes(path[4] ?? '');
+  const pinning = overlapWith(accepted.filter((edit) => !isLoad(edit)));
+  return (edits) =>
+    edits
+      .filter((edit) => overlap(edit) !== 'all')
+      .map((edit) => (pinning(edit) === 'part' ? { ...edit, isPinned: true } : edit));
+}

@@ -7,10 +7,10 @@ import type { GuardSettings } from '@flotilla/shared/schema';
 import type { Context } from '../../../state/context.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
 import { type Change as Command, isEmptyPlan, type PlannedOk } from '../../configuration/state/index.ts';
-import { CREATED, type Edit, overlapWith, revertEdits } from './edits.ts';
+import { CREATED, type Edit, overlapWith, remainingAfter, revertEdits } from './edits.ts';
 import { activeGuards, startGuard, storeEnded, withTakenOver } from './lifecycle.ts';
 import { refersTo } from './needed-items.ts';
-import { documentWith, isReverted, ownedEdits, remainingAfter, tracksEdits, withPaths } from './owned-edits.ts';
+import { documentWith, isReverted, ownedEdits, tracksEdits, withPaths } from './owned-edits.ts';
 import { planEdits } from './plan-edits.ts';
 import {
   announceRemovals,

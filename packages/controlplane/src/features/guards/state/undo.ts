@@ -1,6 +1,7 @@
 /** Undoes a change: restores the accepted value of everything that its guard owns, unless that would be worse. */
 import type { Config, Guard } from '@flotilla/shared';
 import { fillKeptSettings } from '@flotilla/shared/schema';
+import { type PlannedUndo, planUndoAtLevel6 } from '../../../migrations/guards/undo-level-6.ts';
 import type { Context } from '../../../state/context.ts';
 import { settingDefault } from '../../../state/feature-level.ts';
 import { callHooks } from '../../../state/feature.ts';
@@ -27,7 +28,6 @@ import {
   withoutEmptyListeners,
 } from './shared-listeners.ts';
 import type { GuardRow } from './tables.ts';
-import { type PlannedUndo, planUndoAtLevel6 } from './undo-level-6.ts';
 import { whyWorse } from './undo-outcome.ts';
 
 type Cause = NonNullable<Guard['cause']>;

@@ -1,21 +1,14 @@
 /** Registers the tables and commands of session affinity with the replicated state machine. */
 import { id } from '@flotilla/shared/schema';
 import Type from 'typebox';
+import { recordEarlierCookiePools } from '../../../migrations/sessions/cookie-pools.ts';
 import { commandSchema } from '../../../state/command-schema.ts';
 import type { StateFeature } from '../../../state/feature.ts';
 import { PIN_PARTITIONS_COUNT, SESSION_KEY_MAX_CHARS } from '../../../state/limits.ts';
 import { Table } from '../../../state/table.ts';
 import type { SessionsFeatureCommand } from './commands.ts';
 import { decodePinsPut, encodePinsPut, PIN_WORDS, PINS_PUT_BYTE } from './pin-codec.ts';
-import {
-  applyPinsClear,
-  applyPinsDelete,
-  applyPinsPut,
-  recordEarlierCookiePools,
-  releaseAllSlots,
-  retireSlot,
-  sweepPins,
-} from './pinning.ts';
+import { applyPinsClear, applyPinsDelete, applyPinsPut, releaseAllSlots, retireSlot, sweepPins } from './pinning.ts';
 import type { SessionsTables } from './tables.ts';
 
 export { readSession } from './pin-reads.ts';

@@ -88,20 +88,10 @@ function pin({ state, timeMs, index }: Context, word: number, isMerging: boolean
   return (replaces || isDisplaced(state, holder, pool)) && state.pins.set(key, fresh);
 }
 
-function recordCookiePool({ cookiePools }: State, name: string, index: number): void {
+export function recordCookiePool({ cookiePools }: State, name: string, index: number): void {
   if (cookiePools.has(name)) return;
   cookiePools.set(name, { index });
   if (cookiePools.size > POOLS_MAX_COUNT) cookiePools.deleteOldest();
-}
-
-/** Records the pools that may have learned cookies before `pinMerging`, while the bounded history still shows them. */
-export function recordEarlierCookiePools({ state, index }: Context, previousLevel: number): void {
-  if (previousLevel >= LEVEL_OF.pinMerging || clusterLevel(state) < LEVEL_OF.pinMerging) return;
-  const names = new Set<string>();
-  for (const [name, row] of state.pools.entries()) if (row.affinity?.type === 'cookie-learn') names.add(name);
-  for (const [, { undo }] of state.history.entries())
-    for (const row of Object.values(undo.pools ?? {})) if (row?.affinity?.type === 'cookie-learn') names.add(row.name);
-  for (const name of [...names].sort()) recordCookiePool(state, name, index);
 }
 
 function isDisplaced(state: ReadonlyState, holder: SlotOwner, pool: PoolRow): boolean {

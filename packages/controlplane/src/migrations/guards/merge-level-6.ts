@@ -1,4 +1,4 @@
-/** The three-way merge with which 0.4.0 undoes a change. Both versions must compute the same state, so it must not change. */
+/** The three-way merge with which feature level 6 undoes a change. Old logs are replayed with it, so it must not change. */
 import { interleave, isObject, isSame, itemsByKey, type Merged } from '@flotilla/shared';
 
 type Fields = Readonly<Record<string, unknown>>;

@@ -1,9 +1,9 @@
 /**
- * Plans an undo as 0.4.0 does, so that both versions compute the same state in a rolling upgrade. It must not change.
+ * Plans the undo of a guarded change at feature level 6. Old logs are replayed with it, so it must not change.
  * It is a three-way merge: a field gets its earlier value only if it still has the value that the change gave it.
  */
 import { type Config, type Guard, isSame, type PoolConfig } from '@flotilla/shared';
-import type { ReadonlyState } from '../../../state/state.ts';
+import type { ReadonlyState } from '../../state/state.ts';
 import {
   isEmptyPlan,
   planConfigCommand,
@@ -11,10 +11,10 @@ import {
   readConfig,
   readDocument,
   readHistory,
-} from '../../configuration/state/index.ts';
+} from '../../features/configuration/state/index.ts';
 import { merge } from './merge-level-6.ts';
-import { clusterLevel } from '../../../state/feature-level.ts';
-import type { ChangeRow, GuardRow } from './tables.ts';
+import { clusterLevel } from '../../state/feature-level.ts';
+import type { ChangeRow, GuardRow } from '../../features/guards/state/tables.ts';
 
 export interface PlannedUndo {
   readonly planned: Planned;
