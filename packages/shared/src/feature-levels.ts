@@ -199,3 +199,10 @@ export const FEATURE_LEVEL: number = Math.max(...FEATURE_LEVELS.map(({ level }) 
 
 /** The frozen levels, oldest first. */
 export const RELEASED_LEVELS = FEATURE_LEVELS.filter((row) => row.commit !== null);
+
+/**
+ * The previous release, which is the oldest one that can run beside this version. A cluster with a lower level is raised
+ * before anything else happens in it.
+ */
+export const FLOOR: { readonly level: number; readonly version: string } =
+  FEATURE_LEVELS.findLast(({ level }) => level < FEATURE_LEVEL) ?? FEATURE_LEVELS[0];

@@ -1,8 +1,9 @@
 /** Tests the cluster host on real Raft nodes. */
 import { setImmediate as immediate } from 'node:timers/promises';
 import { TestCluster } from '@flotilla/raft/testing';
+import { FLOOR } from '@flotilla/shared';
 import { afterEach, expect, test } from 'vitest';
-import { ClusterStateMachine } from '../state-machine/index.ts';
+import { ClusterStateMachine, FEATURE_LEVEL } from '../state-machine/index.ts';
 import { ClusterHost, type Draft } from './cluster-host.ts';
 
 const WRITE: Draft = { type: 'backend.set', pool: 'none', id: 'b1', weight: 1 };
@@ -13,12 +14,35 @@ afterEach(async () => {
   cluster = null;
 });
 
+async function raise(host: ClusterHost, level: number): Promise<void> {
+  const facts = { replica: `${host.nodeId}#1`, raft: 'r', api: 'a', version: '1', featureLevel: level };
+  await host.propose({ type: 'member.announce', id: host.nodeId, ...facts });
+  await host.propose({ type: 'features.raise', level });
+}
+
+test("refuses a client's command below the floor, and lets a background command wait for the raise", async () => {
+  cluster = await TestCluster.start({ names: ['n1'], machine: () => new ClusterStateMachine() });
+  const { name, node, machine } = await cluster.leader();
+  const host = new ClusterHost(node, machine, name);
+  await raise(host, FLOOR.level - 1);
+  const init: Draft = { type: 'cluster.init', affinityKey: 'ab'.repeat(16) };
+  const refusal = { code: 'NO_QUORUM', message: expect.stringContaining('to start with this version') };
+  const waiting = host.proposeOwn(init);
+  await expect(host.propose({ ...init, source: '127.0.0.1' })).rejects.toMatchObject(refusal);
+  await expect(host.proposeOwn(init, 20)).rejects.toMatchObject(refusal);
+  await host.proposeOwn({ type: 'tick' });
+  expect(host.state.meta.affinityKey).toBe('');
+  await raise(host, FLOOR.level);
+  await expect(waiting).resolves.toMatchObject({ changed: true });
+});
+
 test('rejects a write with NO_QUORUM once the status has reported quorum loss', async () => {
   cluster = await TestCluster.start({ names: ['n1', 'n2', 'n3'], machine: () => new ClusterStateMachine() });
   const { name, node, machine } = await cluster.leader();
   // Freeze the clock, so that the host's cached quorum status always appears fresh.
   let stoppedMs: number | null = performance.now();
   const host = new ClusterHost(node, machine, name, () => stoppedMs ?? performance.now());
+  await raise(host, FEATURE_LEVEL);
   const earlier = host.propose(WRITE).catch((error: unknown) => error);
   const others = cluster.running.filter((member) => member.name !== name);
   const killed = others.map((member) => cluster!.kill(member.name));

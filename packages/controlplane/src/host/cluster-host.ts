@@ -31,6 +31,7 @@ import {
 } from '../state-machine/index.ts';
 import { incarnationOf } from '../state/members.ts';
 import { refuseUnadmitted } from './admitted.ts';
+import { belowFloorError, mustWaitForFloor } from './floor.ts';
 
 export type Consistency = 'linearizable' | 'local';
 
@@ -142,6 +143,7 @@ export class ClusterHost {
     refuseUnadmitted(draft);
     const isDeparture = draft.type === 'lease.release' || (draft.type === 'member.remove' && draft.id === this.nodeId);
     if (!isDeparture) this.assertNotRemoved();
+    if (mustWaitForFloor(this.state, draft.type)) await this.#whenAtFloor(draft, givenMs ?? PROPOSAL_TIMEOUT_MS);
     const data = encodeCommand({ v: 1, ...draft } as Command, clusterLevel(this.state));
     if (data.length > COMMAND_MAX_BYTES)
       throw new FlotillaError('TOO_LARGE', `the change has ${data.length} bytes; the maximum is ${COMMAND_MAX_BYTES}`);
@@ -166,6 +168,15 @@ export class ClusterHost {
     const { role, disk } = this.raft.status();
     if (role === 'leader' && disk.full && !this.machine.isEssential(data))
       throw new FlotillaError('DISK_FULL', 'the disk of this node is nearly full; nothing was changed');
+  }
+
+  /** A client's command is refused at once, because it was validated by the rules of the lower level. */
+  async #whenAtFloor({ type, source }: Draft, timeoutMs: number): Promise<void> {
+    const deadlineMs = this.#nowMs() + timeoutMs;
+    while (mustWaitForFloor(this.state, type)) {
+      if (source !== undefined || this.#nowMs() >= deadlineMs) throw belowFloorError();
+      await new Promise((resolve) => void setTimeout(resolve, QUORUM_CHECK_MS));
+    }
   }
 
   /** Raft peers reject a removed node, but an external store would accept its writes. */

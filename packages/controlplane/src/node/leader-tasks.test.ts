@@ -8,7 +8,7 @@ import { Fencing } from '../features/membership/fencing.ts';
 import { membershipLeaderTasks } from '../features/membership/leader-tasks.ts';
 import { ClusterHost } from '../host/cluster-host.ts';
 import { Peers } from '../rpc/peers.ts';
-import { ClusterStateMachine } from '../state-machine/index.ts';
+import { ClusterStateMachine, FEATURE_LEVEL } from '../state-machine/index.ts';
 import { TestCluster } from '../testing/index.ts';
 import { LeaderTasks } from './leader-tasks.ts';
 import { NodeTasks } from './node-tasks.ts';
@@ -68,6 +68,12 @@ async function hostOn(disk: MemoryDisk): Promise<ClusterHost> {
   return new ClusterHost(raft, machine, 'n1');
 }
 
+async function raiseLevel(host: ClusterHost): Promise<void> {
+  const facts = { replica: REPLICA, raft: '127.0.0.1:1', api: '127.0.0.1:2', version: '', featureLevel: FEATURE_LEVEL };
+  await host.proposeOwn({ type: 'member.announce', id: 'n1', ...facts });
+  await host.proposeOwn({ type: 'features.raise', level: FEATURE_LEVEL });
+}
+
 it('runs no leader task until a new leader has applied all committed entries', async () => {
   const disk = new MemoryDisk();
   const fresh = new MemoryStorage(disk);
@@ -75,8 +81,7 @@ it('runs no leader task until a new leader has applied all committed entries', a
   await fresh.initialise({ clusterId: 'c', replica: REPLICA, format: 1, createdMs: 0 }, CONF);
   const first = await hostOn(disk);
   await first.raft.open();
-  const facts = { replica: REPLICA, raft: '127.0.0.1:1', api: '127.0.0.1:2', version: '', featureLevel: 1 };
-  await first.propose({ type: 'member.announce', id: 'n1', ...facts });
+  await raiseLevel(first);
   await first.propose({ type: 'cluster.init', affinityKey: 'ab'.repeat(16) });
   // The first drain is due immediately but is canceled. The second one is not due for a long time.
   await first.propose({ type: 'drain.set', id: 'n1', propagationMs: 0, force: true });
@@ -124,9 +129,7 @@ it("grants leases with a nearly full disk, and rejects the leader's other comman
   onTestFinished(() => host.raft.close());
   await host.raft.open();
   await waitFor('a leader with little space', () => host.status().quorum && host.status().disk.full);
-  const facts = { replica: REPLICA, raft: '127.0.0.1:1', api: '127.0.0.1:2', version: '', featureLevel: 4 };
-  await host.proposeOwn({ type: 'member.announce', id: 'n1', ...facts });
-  await host.proposeOwn({ type: 'features.raise', level: 4 });
+  await raiseLevel(host);
   await host.proposeOwn({ type: 'lease.take', name: 'job', holder: 'test', session: 'a', ttlMs: 60_000 });
   const refused = host.proposeOwn({ type: 'backend.set', pool: 'web', id: 'b1', weight: 2 });
   expect(host.status().pendingProposals).toBe(0);
@@ -141,6 +144,7 @@ it('reports a bug in a node task and runs the next task, but does not report a r
   const host = await hostOn(disk);
   onTestFinished(() => host.raft.close());
   await host.raft.open();
+  await raiseLevel(host);
   const lines: string[] = [];
   const log = createLineLogger({ node: 'n1', thread: 'control' }, (line) => lines.push(line));
   let rounds = 0;

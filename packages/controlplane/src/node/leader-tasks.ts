@@ -2,6 +2,7 @@
 import { alignedInterval, type Logger } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../host/cluster-host.ts';
 import { replicasOf } from '../host/cluster-host.ts';
+import { isBelowFloor } from '../host/floor.ts';
 import { LEADER_TICK_MS, LIVENESS_CHECK_MS } from '../limits.ts';
 import { clusterLevel, raisableLevel } from '../state-machine/index.ts';
 import { LEADER_PHASES, type LeaderTask, type MemberHooks } from './member-hooks.ts';
@@ -69,10 +70,13 @@ export class LeaderTasks {
 
   /** The list changes when the condition of a feature begins or ends. */
   #tasks(): LeaderTask[] {
+    const { host, hooks: all } = this.#options;
+    const tick: LeaderTask = { phase: 'time', run: () => this.#tick() };
+    if (isBelowFloor(host.state)) return [...all.flatMap(({ belowFloor }) => belowFloor?.leaderTask ?? []), tick];
     const tasks: LeaderTask[] = [
-      { phase: 'time', run: () => this.#tick() },
+      tick,
       { phase: 'time', run: () => this.#raiseLevel() },
-      ...this.#options.hooks.flatMap((hooks) => hooks.leaderTasks ?? []),
+      ...all.flatMap((hooks) => hooks.leaderTasks ?? []),
     ];
     const rank = ({ phase = 'maintenance' }: LeaderTask): number => LEADER_PHASES.indexOf(phase);
     return tasks.sort((a, b) => rank(a) - rank(b));

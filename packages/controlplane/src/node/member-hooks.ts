@@ -57,6 +57,8 @@ export interface MemberHooks {
   /** Called periodically on the leader, even without a quorum and while leader tasks are still running. */
   readonly onLeaderRound?: () => void;
   readonly leaderTasks?: readonly LeaderTask[];
+  /** Run instead of all node tasks and leader tasks while the feature level is below the floor. Only for `gate`. */
+  readonly belowFloor?: { readonly nodeTask: () => Promise<void>; readonly leaderTask: LeaderTask };
 
   readonly conditions?: () => NodeConditions;
   /** Throws if the API must not use the state of this node. */

@@ -24,6 +24,7 @@ import { watchEvents } from '../views/watch-events.ts';
 import { pacesLearners, peerAddresses } from './address-book.ts';
 import type { Opened } from './boot.ts';
 import { probeCommit } from './commit-probe.ts';
+import { gateHooks } from './gate/index.ts';
 import { LeaderTasks } from './leader-tasks.ts';
 import { LearnerFlush } from './learner-flush.ts';
 import type { MemberHooks, MemberServices, NodeConditions } from './member-hooks.ts';
@@ -98,7 +99,7 @@ export class Member {
       wasReady: (id) => host.state.members.get(id)?.ready === true,
     });
     this.#drain = new LocalDrain(publisher);
-    const hooks = (this.hooks = options.attach(this));
+    const hooks = (this.hooks = [gateHooks(this), ...options.attach(this)]);
     this.#conditions = hooks.flatMap(({ conditions }) => conditions ?? []);
     this.tasks = new NodeTasks({ host, hooks, log, onRound: () => this.#onRound() });
     this.leaderTasks = new LeaderTasks({ host, hooks, log });

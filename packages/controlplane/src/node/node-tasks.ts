@@ -1,6 +1,7 @@
 /** Runs the periodic tasks that every node does for itself: on a timer, and at once after a relevant change. */
 import { alignedInterval, type Logger } from '@flotilla/shared/runtime';
 import { type ClusterHost, replicasOf } from '../host/cluster-host.ts';
+import { isBelowFloor } from '../host/floor.ts';
 import { NODE_TASKS_MS } from '../limits.ts';
 import type { MemberHooks } from './member-hooks.ts';
 import { isTaskBug, logTaskFailure } from './task-failure.ts';
@@ -31,7 +32,7 @@ export class NodeTasks {
     this.#stopTimer = alignedInterval(NODE_TASKS_MS, () => this.run());
   }
 
-  /** True once a linearizable read has succeeded since the start. */
+  /** True once a linearizable read has succeeded since the start, and the feature level has reached the floor. */
   get caughtUp(): boolean {
     return this.#caughtUp;
   }
@@ -73,10 +74,14 @@ export class NodeTasks {
       }
       if (!this.#caughtUp) {
         await host.read('linearizable');
-        this.#caughtUp = true;
-        this.#again = true;
+        this.#caughtUp = !isBelowFloor(host.state);
+        this.#again ||= this.#caughtUp;
         // The read may have revealed a removal, which an announcement would partly undo.
         if (!replicasOf(host.status().conf).includes(status.self)) return;
+      }
+      if (!this.#caughtUp) {
+        for (const feature of hooks) await feature.belowFloor?.nodeTask();
+        return;
       }
       for (const task of this.#taskHooks.flatMap((feature) => feature.nodeTasks ?? [])) {
         try {

@@ -1,43 +1,19 @@
 /**
- * Tests a rolling upgrade of three control threads over real TCP and disks. The older version is simulated by running
+ * Tests a rolling upgrade of three control threads over real TCP and disks. The previous version is simulated by running
  * the current code at a lower feature level.
  */
-import { encodeKey, newPinKey, PIN_NEEDED } from '@flotilla/shared';
+import { FEATURE_LEVEL, FLOOR } from '@flotilla/shared';
 import { waitFor } from '@flotilla/shared/testing';
-import { afterEach, expect, it } from 'vitest';
-import { FEATURE_LEVEL } from '../limits.ts';
+import { expect, it, onTestFinished } from 'vitest';
 import { TestCluster, type TestNode } from '../testing/index.ts';
 
-const CONFIG = {
-  pools: [
-    {
-      name: 'api',
-      affinity: { type: 'header', name: 'x-user', ttlMs: 3_600_000 },
-      health: { protocol: 'none' },
-      backends: [{ id: 'b1', address: '10.0.0.1:80' }],
-    },
-  ],
-};
-const OLD = 1;
+const OLD = FLOOR.level;
 
-let cluster: TestCluster | null = null;
-afterEach(async () => {
-  await cluster?.close();
-  cluster = null;
-});
+const levelOf = async (node: TestNode): Promise<number> => (await node.request('/v1/upgrade')).body.featureLevel;
 
-function pin(node: TestNode, user: string): void {
-  const key = newPinKey();
-  encodeKey('api', user, key);
-  const words = Int32Array.from([key.pool, ...key.words, PIN_NEEDED]);
-  node.thread.send({ type: 'pin-proposals', words, skipped: 0 });
-}
-
-const sessions = async (node: TestNode): Promise<string[]> =>
-  (await node.request('/v1/sessions?pool=api')).body.items.map(({ backend }: { backend: string }) => backend);
-
-it('enables new commands only after the last node is upgraded, and then rejects older nodes', async () => {
-  cluster = new TestCluster({ seedConfig: CONFIG, featureLevel: OLD });
+it('raises the level only after the last node is upgraded, saves a snapshot, and then rejects older nodes', async () => {
+  const cluster = new TestCluster({ featureLevel: OLD });
+  onTestFinished(() => cluster.close());
   const nodes = await cluster.start(3);
   await Promise.all(nodes.map((node) => node.whenReady()));
   for (const node of nodes.slice(0, 2)) {
@@ -51,20 +27,16 @@ it('enables new commands only after the last node is upgraded, and then rejects 
     'two nodes to announce the new feature level',
     async () => (await levels()).join() === `${FEATURE_LEVEL},${FEATURE_LEVEL},${OLD}`,
   );
-  await waitFor('the pools', () => first.thread.snapshot?.pools.length === 1);
-  pin(first, 'early');
-  const refused = await first.request('/v1/sessions?pool=api', { method: 'DELETE' });
-  expect([refused.status, refused.body.error.message]).toEqual([409, expect.stringContaining('feature level')]);
-  expect(await sessions(first)).toEqual([]);
+  expect(await levelOf(first)).toBe(OLD);
 
-  const upgraded = await cluster.restart(last, { featureLevel: FEATURE_LEVEL });
-  await upgraded.whenReady();
-  await waitFor('the session that waited', async () => (await sessions(upgraded)).join() === 'b1');
-  const audit = await upgraded.request('/v1/audit');
-  expect(audit.body.items.map(({ action }: { action: string }) => action)).toContain('features.raise');
+  const snapshotsCount = (): number => first.logLines.filter((line) => line.includes('snapshot saved')).length;
+  const before = snapshotsCount();
+  await cluster.restart(last, { featureLevel: FEATURE_LEVEL });
+  await waitFor('the new level', async () => (await levelOf(first)) === FEATURE_LEVEL);
+  await waitFor('the snapshot', () => snapshotsCount() > before);
 
   const old = await cluster.join('n4', first);
   await waitFor('the reason', async () =>
-    (await old.request('/ready')).text.includes('supports feature level 1, but the cluster uses'),
+    (await old.request('/ready')).text.includes(`supports feature level ${OLD}, but the cluster uses`),
   );
 });

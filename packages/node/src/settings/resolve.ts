@@ -9,6 +9,7 @@ import { join, resolve } from 'node:path';
 import {
   BUFFER_DISK_DEFAULT_BYTES,
   type ErrorDetail,
+  FEATURE_LEVELS,
   HOLDABLE_VERSIONS,
   type HostPort,
   isWildcard,
@@ -199,5 +200,7 @@ function heldVersion(reader: Reader): string | null {
   const text = reader.text('holdUpgrade');
   if (!text) return null;
   const version = releaseOf(text);
-  return HOLDABLE_VERSIONS.has(version) ? version : reader.choice('holdUpgrade', '', [...HOLDABLE_VERSIONS.keys()]);
+  // The setting may be left from an earlier upgrade. The node refuses it only if that hold is still in force.
+  const isKnown = FEATURE_LEVELS.some((row) => row.version === version);
+  return isKnown ? version : reader.choice('holdUpgrade', '', [...HOLDABLE_VERSIONS.keys()]);
 }
