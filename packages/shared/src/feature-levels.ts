@@ -179,6 +179,7 @@ export const FEATURE_LEVELS = [
       publicRoutes: 'Routes and apps have `public`, without which a write that opens a protected path is refused.',
       provenRoles: 'A backend that returns to service gets no traffic unless it has passed the check of its role.',
       poolDefaults: 'The default health check, the scope of a limit and the removal of private addresses change.',
+      freeWording: 'The digest ignores the messages, summaries and reasons that the state machine words.',
       memberMemory: 'Members announce their memory, which limits the size of the configuration and its history.',
     },
   },

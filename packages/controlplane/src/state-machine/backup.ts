@@ -11,7 +11,6 @@ import { SNAPSHOT_CHUNK_BYTES } from '../state/limits.ts';
 import type { Meta, ReadonlyState, State, TableName } from '../state/state.ts';
 import { rowText, Table } from '../state/table.ts';
 import { metaLanes, sumOfHashes } from './digest.ts';
-import { BY_ITEM_TABLES } from './hashing.ts';
 import { emptyState, rebuildDerived, RELEASED_TABLE_ORDER, SECRECY, TABLE_NAMES } from './registry.ts';
 
 export const BACKUP_KIND = 'flotilla-backup';
@@ -50,8 +49,8 @@ export function captureBackup(readonly: ReadonlyState, secrets: boolean): Iterab
   const names = TABLE_NAMES.filter((name) => state[name].size > 0 || RELEASED_TABLE_ORDER.includes(name));
   const included = secrets ? names : names.filter((name) => SECRECY[name] !== 'secret');
   const tables = included.map((name) => {
-    const { lo, hi } = state[name];
-    return { name, lo, hi, ...state[name].capture() };
+    const { lo, hi, isHashedAsText } = state[name];
+    return { name, lo, hi, isHashedAsText, ...state[name].capture() };
   });
   const captured = { meta, tables, pins: state.pins.capture(), lanes: { lo: state.pins.lo, hi: state.pins.hi } };
   const config = readConfig(state);
@@ -70,6 +69,7 @@ interface Captured {
     readonly name: TableName;
     readonly lo: number;
     readonly hi: number;
+    readonly isHashedAsText: boolean;
     readonly keys: readonly string[];
     readonly valueAt: (position: number) => unknown;
   }[];
@@ -87,10 +87,10 @@ function* write(head: object, captured: Captured, secrets: boolean): Generator<B
   };
   add(metaLanes(meta));
   let first = true;
-  for (const { name, keys, valueAt, lo, hi } of tables) {
+  for (const { name, keys, valueAt, lo, hi, isHashedAsText } of tables) {
     const redact = redactionOf(name, secrets);
     // The digest of a backup covers the text of the rows as they are written.
-    const isKnown = redact === undefined && !BY_ITEM_TABLES.some((other) => other === name);
+    const isKnown = redact === undefined && isHashedAsText;
     const rest = isKnown ? { lo, hi } : new Table<unknown>(name);
     let text = `${first ? '' : ','}"${name}":[`;
     first = false;

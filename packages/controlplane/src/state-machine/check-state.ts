@@ -7,7 +7,7 @@ import { backendIds, readConfig } from '../features/configuration/state/index.ts
 import { emptyDerived } from '../state/derived.ts';
 import { callHooks } from '../state/feature.ts';
 import { backendKey, type ReadonlyState, type State, type TableName } from '../state/state.ts';
-import { byCodeUnit, Table } from '../state/table.ts';
+import { byCodeUnit, type Section, Table } from '../state/table.ts';
 import { stateDigest } from './digest.ts';
 import { rebuildDerived, TABLE_NAMES } from './registry.ts';
 
@@ -17,7 +17,7 @@ export function checkState(readonly: ReadonlyState): string[] {
   const state = readonly as State;
   const violations: string[] = [];
   // The copy computes its digest from the rows, as a restore would.
-  if (stateDigest(copyState(state)) !== stateDigest(state)) violations.push('the digest does not match the rows');
+  if (stateDigest(state) !== stateDigest(copyState(state))) violations.push('the digest does not match the rows');
   const { lo, hi } = state.pins.recomputed();
   if (lo !== state.pins.lo || hi !== state.pins.hi) violations.push('the pin digest does not match the pins');
   const validated = validateConfig(readConfig(state));
@@ -36,8 +36,9 @@ function copyState(state: State): State {
 }
 
 function copyTable(state: State, name: TableName): Table<unknown> {
-  const table = new Table<unknown>(name);
-  for (const [key, value] of state[name].entries()) table.set(key, value);
+  const original: Section<unknown> = state[name];
+  const table = new Table<unknown>(name, (row) => original.digested(row));
+  for (const [key, value] of original.entries()) table.set(key, value);
   return table;
 }
 

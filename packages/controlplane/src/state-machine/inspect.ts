@@ -11,7 +11,7 @@ import {
 } from '../state/limits.ts';
 import type { SectionDigest } from '../state/result.ts';
 import type { State } from '../state/state.ts';
-import { byCodeUnit } from '../state/table.ts';
+import { byCodeUnit, type Section } from '../state/table.ts';
 import { metaLanes } from './digest.ts';
 import { SECRECY, TABLE_NAMES } from './registry.ts';
 
@@ -21,11 +21,12 @@ export function inspect(state: State): readonly SectionDigest[] {
   const { lo, hi } = metaLanes(state.meta);
   const meta = { name: 'meta', digest: hex(lo, hi), rows: rowsOf(Object.entries(state.meta)) };
   const tables = TABLE_NAMES.map((name) => {
-    const table = state[name];
+    const table: Section<unknown> = state[name];
     const secrecy = SECRECY[name];
     const hidesKeys = secrecy === 'secret' || (secrecy !== 'public' && secrecy.hidesKeys === true);
     const isShown = table.size <= INSPECTED_ROWS_MAX_COUNT && !hidesKeys;
-    return { name, digest: hex(table.lo, table.hi), rows: isShown ? rowsOf(table.entries()) : [] };
+    const shown = isShown ? Array.from(table.entries(), ([key, row]) => [key, table.digested(row)] as const) : [];
+    return { name, digest: hex(table.lo, table.hi), rows: rowsOf(shown) };
   });
   return [meta, ...tables, { name: 'pins', digest: hex(state.pins.lo, state.pins.hi), rows: [] }];
 }

@@ -2,12 +2,17 @@
  * Implements idempotency keys. A command's result is stored for a day of log time and replayed if the command is
  * repeated.
  */
+import { LEVEL_OF } from '@flotilla/shared';
 import type { Command } from '../state/commands.ts';
 import { type Context, refuse } from '../state/context.ts';
+import { clusterLevel } from '../state/feature-level.ts';
 import { hashHex } from '../state/hash.ts';
 import { OUTCOME_TTL_MS, OUTCOMES_MAX_BYTES, OUTCOMES_MAX_COUNT } from '../state/limits.ts';
 import type { CommandResult } from '../state/result.ts';
+import type { OutcomeRow } from '../state/rows.ts';
 import type { ReadonlyState } from '../state/state.ts';
+
+const FORGOTTEN_MESSAGE = 'this request was refused before; repeat it with a new Idempotency-Key to see why';
 
 /** Scopes keys by author, so that a client cannot read another client's result by guessing its key. */
 function outcomeKey(author: string, key: string): string {
@@ -34,14 +39,23 @@ export function findOutcome(context: Context, key: string, command: Command): Co
   return refuse(context, 'CONFLICT', 'this Idempotency-Key was used for another request');
 }
 
+function withMessage(row: OutcomeRow, message: string): OutcomeRow {
+  return row.result.ok ? row : { ...row, result: { ...row.result, message, details: [] } };
+}
+
+export const outcomeWithoutWording = (row: OutcomeRow): OutcomeRow => withMessage(row, '');
+
 export function keepOutcome(context: Context, key: string, command: Command, result: CommandResult): void {
   const { state, timeMs, author, index } = context;
   const at = outcomeKey(author, key);
   // Delete first so that the row moves to the end of the eviction order.
   state.outcomes.delete(at);
-  state.outcomes.set(at, { index, timeMs, fingerprint: fingerprint(command), result });
-  while (state.outcomes.size > OUTCOMES_MAX_COUNT || state.outcomes.bytes > OUTCOMES_MAX_BYTES)
-    state.outcomes.deleteOldest();
+  const row = { index, timeMs, fingerprint: fingerprint(command), result };
+  const isFull = (): boolean => state.outcomes.bytes > OUTCOMES_MAX_BYTES;
+  // Replicas that word results differently disagree on the size, so it may cost a row only its wording.
+  const isWordingFree = clusterLevel(state) >= LEVEL_OF.freeWording;
+  state.outcomes.set(at, isWordingFree && !result.ok && isFull() ? withMessage(row, FORGOTTEN_MESSAGE) : row);
+  while (state.outcomes.size > OUTCOMES_MAX_COUNT || (!isWordingFree && isFull())) state.outcomes.deleteOldest();
 }
 
 export function expireOutcomes({ state, timeMs }: Context): void {

@@ -12,8 +12,7 @@ export interface ChangeDescription {
   readonly undo?: UndoRow;
   /** An upper bound on the UTF-8 bytes that this adds to a history row. If absent, the row is hashed to measure it. */
   readonly maxBytes?: number;
-  /** Frequent changes hash the JSON of `summary` and `undo` without building them. */
-  writeSummary?(hash: RowHash): void;
+  /** Frequent changes hash the JSON of `undo` without building it. */
   writeUndo?(hash: RowHash): void;
 }
 
@@ -68,8 +67,14 @@ export function auditRow(change: Change): AuditRow {
   return { index, timeMs, author, source, action, target, summary, revision };
 }
 
+/** Returns a row of the history or the audit trail without its wording. */
+export const withoutSummary = (row: { readonly summary: string }): object => ({ ...row, summary: '' });
+
+/** Writes the row of a change into a hash, with `summary` in place of its own. */
+export type ChangeWriter = (hash: RowHash, change: Change, summary: string) => void;
+
 /** Feeds the JSON of `[index, historyRow(change)]` into the hash without building it. */
-export function writeHistoryRow(hash: RowHash, change: Change): void {
+export function writeHistoryRow(hash: RowHash, change: Change, summary: string): void {
   const { description } = change;
   writeKey(hash, change);
   hash.raw('{"revision":');
@@ -79,7 +84,8 @@ export function writeHistoryRow(hash: RowHash, change: Change): void {
   hash.raw(',"timeMs":');
   hash.number(change.timeMs);
   writeAuthorship(hash, change);
-  writeSummary(hash, description);
+  hash.raw(',"summary":');
+  hash.text(summary);
   hash.raw(',"undo":');
   if (description.writeUndo === undefined) hash.value(description.undo ?? {});
   else description.writeUndo(hash);
@@ -87,7 +93,7 @@ export function writeHistoryRow(hash: RowHash, change: Change): void {
 }
 
 /** Feeds the JSON of `[index, auditRow(change)]` into the hash without building it. */
-export function writeAuditRow(hash: RowHash, change: Change): void {
+export function writeAuditRow(hash: RowHash, change: Change, summary: string): void {
   const { description } = change;
   writeKey(hash, change);
   hash.raw('{"index":');
@@ -97,7 +103,8 @@ export function writeAuditRow(hash: RowHash, change: Change): void {
   writeAuthorship(hash, change);
   hash.raw(',"target":');
   hash.text(description.target);
-  writeSummary(hash, description);
+  hash.raw(',"summary":');
+  hash.text(summary);
   hash.raw(',"revision":');
   hash.number(change.revision);
   hash.raw('}]');
@@ -108,12 +115,6 @@ function writeKey(hash: RowHash, { index }: Change): void {
   hash.raw('["');
   hash.number(index);
   hash.raw('",');
-}
-
-function writeSummary(hash: RowHash, description: ChangeDescription): void {
-  hash.raw(',"summary":');
-  if (description.writeSummary === undefined) hash.text(description.summary);
-  else description.writeSummary(hash);
 }
 
 function writeAuthorship(hash: RowHash, change: Change): void {

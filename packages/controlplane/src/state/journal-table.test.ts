@@ -5,6 +5,7 @@ import { expect, test } from 'vitest';
 import { auditRow, Change, historyRow, type ChangeDescription, writeAuditRow, writeHistoryRow } from './change.ts';
 import { JournalTable } from './journal-table.ts';
 import { BackendSetPlan } from '../features/configuration/state/backend-set-plan.ts';
+import type { AuditRow, HistoryRow } from './rows.ts';
 import { type Section, Table } from './table.ts';
 
 const text = fc.oneof(fc.string({ unit: 'binary', maxLength: 8 }), fc.constantFrom('', 'alice', '\u001f', '→', '😀'));
@@ -56,7 +57,7 @@ test.each(Object.entries(KINDS))(
   (name, { make, write }) => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 80 }), (steps) => {
-        const ring = new JournalTable<object>(name, make, write);
+        const ring = new JournalTable<AuditRow | HistoryRow>(name, make, write);
         const table = new Table<object>(name);
         const observed: unknown[] = [];
         const expected: unknown[] = [];
@@ -73,7 +74,7 @@ test.each(Object.entries(KINDS))(
             ring.append(next, next.historyMaxBytes);
             table.set(String(index), make(next));
           } else if (item.op === 'read') {
-            const row = JSON.parse(JSON.stringify(make(item.change))) as object;
+            const row = JSON.parse(JSON.stringify(make(item.change))) as AuditRow | HistoryRow;
             for (const section of [ring, table]) section.set(String(item.change.index), row);
           } else if (item.op === 'drop') {
             ring.deleteOldest();
@@ -93,6 +94,22 @@ test.each(Object.entries(KINDS))(
     );
   },
 );
+
+test.each(Object.entries(KINDS))('hashes and measures rows of %s without their summaries on request', (name, kind) => {
+  fc.assert(
+    fc.property(change, fc.boolean(), fc.boolean(), (item, isRestored, isEarlier) => {
+      const ring = new JournalTable<AuditRow | HistoryRow>(name, kind.make, kind.write);
+      if (!isEarlier) ring.ignoreWording();
+      if (isRestored) ring.set(String(item.index), kind.make(item));
+      else ring.append(item, item.historyMaxBytes);
+      ring.ignoreWording();
+      const table = new Table<object>(name);
+      table.set(String(item.index), { ...kind.make(item), summary: '' });
+      expect([ring.lo, ring.hi, ring.bytes]).toEqual([table.lo, table.hi, table.bytes]);
+      expect(ring.get(String(item.index))?.summary).toBe(item.description.summary);
+    }),
+  );
+});
 
 test('keeps every history row within its estimated maximum size', () => {
   fc.assert(

@@ -5,7 +5,7 @@
  * Nearly every write appends a row and evicts the oldest, so rows are kept in a ring buffer as `Change` objects and
  * built on demand. A row that is evicted before the next digest is never built or hashed.
  */
-import { Change } from './change.ts';
+import { Change, type ChangeWriter, withoutSummary } from './change.ts';
 import { hashingByItem, hashRow, hashText, hashWritten, newLanes, type RowWriter } from './hash.ts';
 import type { CapturedRows, Section } from './table.ts';
 
@@ -14,7 +14,7 @@ const FIRST_CAPACITY_COUNT = 1_024;
 
 const scratch = newLanes();
 
-export class JournalTable<V extends object> implements Section<V> {
+export class JournalTable<V extends { readonly summary: string }> implements Section<V> {
   readonly name: string;
   readonly #make: (change: Change) => V;
   readonly #write: RowWriter<Change>;
@@ -38,12 +38,13 @@ export class JournalTable<V extends object> implements Section<V> {
   #hi = 0;
   #bytes = 0;
   #isHashedByItem = false;
+  #ignoresWording = false;
 
   /** `make` builds a row from a change. `write` must hash the same key and row without building it. */
-  constructor(name: string, make: (change: Change) => V, write: RowWriter<Change>) {
+  constructor(name: string, make: (change: Change) => V, write: ChangeWriter) {
     this.name = name;
     this.#make = make;
-    this.#write = write;
+    this.#write = (hash, change) => write(hash, change, this.#ignoresWording ? '' : change.description.summary);
     hashText(name, 1, scratch);
     this.#seed = scratch.lo;
     this.#resize(FIRST_CAPACITY_COUNT);
@@ -66,6 +67,14 @@ export class JournalTable<V extends object> implements Section<V> {
   get hi(): number {
     this.hashPending();
     return this.#hi;
+  }
+
+  get isHashedAsText(): boolean {
+    return !this.#isHashedByItem && !this.#ignoresWording;
+  }
+
+  digested(value: V): unknown {
+    return this.#ignoresWording ? withoutSummary(value) : value;
   }
 
   /**
@@ -132,6 +141,17 @@ export class JournalTable<V extends object> implements Section<V> {
   hashByItem(): void {
     if (this.#isHashedByItem) return;
     this.#isHashedByItem = true;
+    this.#hashAgain();
+  }
+
+  /** Leaves the summaries out of the sums for good. They leave the sizes too, by which all replicas must evict alike. */
+  ignoreWording(): void {
+    if (this.#ignoresWording) return;
+    this.#ignoresWording = true;
+    this.#hashAgain();
+  }
+
+  #hashAgain(): void {
     this.#lo = this.#hi = this.#bytes = 0;
     this.#pendingCount = this.#count;
     this.hashPending();
@@ -194,7 +214,7 @@ export class JournalTable<V extends object> implements Section<V> {
     const row = this.#rows[at] as V | Change;
     hashingByItem(this.#isHashedByItem, () => {
       if (row instanceof Change) hashWritten(this.#write, row, this.#seed, scratch);
-      else hashRow(String(this.#keys[at]), row, this.#seed, scratch);
+      else hashRow(String(this.#keys[at]), this.digested(row), this.#seed, scratch);
     });
     const { lo, hi, utf8Bytes } = scratch;
     this.#los[at] = lo;

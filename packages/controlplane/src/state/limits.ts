@@ -12,7 +12,7 @@ export const HISTORY_MEMORY_RATIO = 1 / 128;
 export const AUDIT_MAX_COUNT = 1_000;
 /** The number of results stored for idempotency keys. */
 export const OUTCOMES_MAX_COUNT = 10_000;
-/** The total size of stored results. A result that lists the errors of a large document can be large. */
+/** Above this total size, refusals are stored without their texts, which can list the errors of a large document. */
 export const OUTCOMES_MAX_BYTES = 16_777_216;
 export const OUTCOME_TTL_MS = 86_400_000;
 export const MEMBERS_MAX_COUNT = 256;

@@ -41,11 +41,15 @@ export interface CapturedRows<V> {
 export interface Section<V> {
   readonly name: string;
   readonly size: number;
-  /** Bytes of all rows as `rowText`, without separators. */
+  /** Bytes of all rows as `rowText`, without separators. Replicas that word their rows differently disagree on it. */
   readonly bytes: number;
   /** The sum of the rows' hashes, as two words. */
   readonly lo: number;
   readonly hi: number;
+  /** Whether the sums are those of the rows' complete text. */
+  readonly isHashedAsText: boolean;
+  /** Returns what the digest covers of a row. */
+  digested(value: V): unknown;
   get(key: string): V | undefined;
   has(key: string): boolean;
   keys(): IterableIterator<string>;
@@ -66,9 +70,16 @@ export class Table<V> implements Section<V> {
   #hi = 0;
   #bytes = 0;
   #isHashedByItem = false;
+  readonly #withoutWording: ((value: V) => unknown) | undefined;
+  #ignoresWording = false;
 
-  constructor(name: string) {
+  /**
+   * A table whose rows have texts that the state machine words needs `withoutWording`, which returns a row without them.
+   * No rule may depend on those texts, or on the `bytes` of such a table.
+   */
+  constructor(name: string, withoutWording?: (value: V) => unknown) {
     this.name = name;
+    this.#withoutWording = withoutWording;
     hashText(name, 1, scratch);
     this.#seed = scratch.lo;
   }
@@ -90,6 +101,14 @@ export class Table<V> implements Section<V> {
   get hi(): number {
     this.#hashPending();
     return this.#hi;
+  }
+
+  get isHashedAsText(): boolean {
+    return !this.#isHashedByItem && !this.#ignoresWording;
+  }
+
+  digested(value: V): unknown {
+    return this.#ignoresWording ? this.#withoutWording?.(value) : value;
   }
 
   get(key: string): V | undefined {
@@ -162,6 +181,13 @@ export class Table<V> implements Section<V> {
     for (const [key, { value }] of this.#slots) this.set(key, value);
   }
 
+  /** Leaves the wording out of the sums for good, also that of the existing rows. */
+  ignoreWording(): void {
+    if (this.#ignoresWording || this.#withoutWording === undefined) return;
+    this.#ignoresWording = true;
+    for (const [key, { value }] of this.#slots) this.set(key, value);
+  }
+
   #drop(slot: Slot<V>): void {
     const { older, newer } = slot;
     if (older === null) this.#oldest = newer;
@@ -186,8 +212,12 @@ export class Table<V> implements Section<V> {
     for (const slot of this.#pending) {
       if (!slot.isFresh) continue;
       slot.isFresh = false;
-      hashRow(slot.key, slot.value, this.#seed, scratch);
-      const { lo, hi, utf8Bytes } = scratch;
+      const digested = this.digested(slot.value);
+      hashRow(slot.key, digested, this.#seed, scratch);
+      const { lo, hi } = scratch;
+      // The size includes the wording.
+      if (digested !== slot.value) hashRow(slot.key, slot.value, this.#seed, scratch);
+      const { utf8Bytes } = scratch;
       this.#add(lo - slot.lo, hi - slot.hi, utf8Bytes - slot.bytes);
       slot.lo = lo;
       slot.hi = hi;
@@ -202,6 +232,9 @@ export class Table<V> implements Section<V> {
     this.#bytes += bytes;
   }
 }
+
+/** Returns a row without its wording, if all of that is in `reason`. */
+export const withoutReason = (row: { readonly reason: string }): object => ({ ...row, reason: '' });
 
 /** Compares strings by UTF-16 code unit, so that the order does not depend on the locale. */
 export function byCodeUnit(a: string, b: string): number {

@@ -8,8 +8,10 @@ import {
   LEVEL_OF,
 } from '@flotilla/shared';
 import Type from 'typebox';
+import { withoutSummary } from '../../../state/change.ts';
 import { commandSchema } from '../../../state/command-schema.ts';
 import type { StateFeature } from '../../../state/feature.ts';
+import type { AuditRow } from '../../../state/rows.ts';
 import { Table } from '../../../state/table.ts';
 import { applyBlockAdd, applyBlockLift, sweepBlocks } from './blocks.ts';
 import type { BlocksCommand } from './commands.ts';
@@ -27,7 +29,7 @@ export const BLOCK_FIELDS = {
 };
 
 export const blocksState: StateFeature<BlocksCommand, BlocksTables> = {
-  tables: () => ({ blocks: new Table('blocks'), blockAudit: new Table('blockAudit') }),
+  tables: () => ({ blocks: new Table('blocks'), blockAudit: new Table<AuditRow>('blockAudit', withoutSummary) }),
   secrecy: { blocks: 'public', blockAudit: 'public' },
   commands: {
     'block.add': { level: LEVEL_OF.blocks, schema: commandSchema(BLOCK_FIELDS), apply: applyBlockAdd },

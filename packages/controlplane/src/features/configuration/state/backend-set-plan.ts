@@ -61,18 +61,6 @@ export class BackendSetPlan implements PlannedOk, ChangeDescription {
     return `${this.target}: ${parts.join(', ')}`;
   }
 
-  writeSummary(hash: RowHash): void {
-    const [before, after] = [this.#row.config, this.#config];
-    if (after.state !== before.state || after.weight === before.weight) return hash.text(this.summary);
-    hash.raw('"backend ');
-    hash.escaped(this.#key);
-    hash.raw(': weight ');
-    hash.number(before.weight);
-    hash.raw(' → ');
-    hash.number(after.weight);
-    hash.raw('"');
-  }
-
   writeUndo(hash: RowHash): void {
     if (this.#isDiscovered) return hash.raw('{}');
     hash.raw('{"backends":{');

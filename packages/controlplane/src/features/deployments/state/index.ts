@@ -3,7 +3,7 @@ import { LEVEL_OF } from '@flotilla/shared';
 import { id } from '@flotilla/shared/schema';
 import { commandSchema, countField } from '../../../state/command-schema.ts';
 import type { StateFeature } from '../../../state/feature.ts';
-import { Table } from '../../../state/table.ts';
+import { Table, withoutReason } from '../../../state/table.ts';
 import { BackendSchema, type DeploymentsCommand, EndSchema, StartSchema } from './commands.ts';
 import { mixedReleases } from './reads.ts';
 import {
@@ -16,7 +16,7 @@ import {
   recordShift,
   review,
 } from './records.ts';
-import type { DeploymentsTables } from './tables.ts';
+import type { DeploymentRow, DeploymentsTables } from './tables.ts';
 
 export { viewOf } from './reads.ts';
 export type { DeploymentRow } from './tables.ts';
@@ -25,7 +25,7 @@ const level = LEVEL_OF.deployments;
 
 export const deploymentsState: StateFeature<DeploymentsCommand, DeploymentsTables> = {
   tables: () => ({
-    deployments: new Table('deployments'),
+    deployments: new Table<DeploymentRow>('deployments', withoutReason),
     openDeployments: new Table('openDeployments'),
     backendReleases: new Table('backendReleases'),
   }),

@@ -11,7 +11,7 @@ import { endRestoredGuards, isActive, restartWatches } from './lifecycle.ts';
 import { admitChange } from './overlaps.ts';
 import { ownedEdits } from './owned-edits.ts';
 import { applyShift } from './shift.ts';
-import type { GuardsTables } from './tables.ts';
+import type { GuardRow, GuardsTables } from './tables.ts';
 
 export { joinDetails, type Report } from './series.ts';
 export { selectedRoutes } from './shift.ts';
@@ -24,7 +24,7 @@ const forGuard = { level: 6, schema: commandSchema({ revision: countField }) };
 
 export const guardsState: StateFeature<GuardsFeatureCommand, GuardsTables> = {
   tables: () => ({
-    guards: new Table('guards'),
+    guards: new Table<GuardRow>('guards', (row) => ({ ...row, evidence: [] })),
     guardedChanges: new Table('guardedChanges'),
     guardBaselines: new Table('guardBaselines'),
     guardTotals: new Table('guardTotals'),

@@ -1,12 +1,12 @@
 /** Registers the tables and commands of health checking with the replicated state machine. */
 import { commandSchema } from '../../../state/command-schema.ts';
 import type { StateFeature } from '../../../state/feature.ts';
-import { Table } from '../../../state/table.ts';
+import { Table, withoutReason } from '../../../state/table.ts';
 import { admitBackend } from './admission.ts';
 import { type HealthFeatureCommand, MachinesSchema, ObserveSchema, OutlierSchema } from './commands.ts';
 import { applyObserveMachines } from './machines.ts';
 import { applyObserve, applyOutlier, forgetBackend, forgetPreviousCheck } from './observations.ts';
-import type { HealthTables } from './tables.ts';
+import type { HealthTables, MachineRow, VerdictRow } from './tables.ts';
 import { reviewHealth } from './tick.ts';
 import { reviewBackend } from './verdict-review.ts';
 import { dropReplaced, rebuildHealth, reviewVoters } from './voting.ts';
@@ -25,9 +25,9 @@ export { reviewAll, reviewVoters } from './voting.ts';
 export const healthState: StateFeature<HealthFeatureCommand, HealthTables> = {
   tables: () => ({
     observations: new Table('observations'),
-    verdicts: new Table('verdicts'),
+    verdicts: new Table<VerdictRow>('verdicts', (row) => ({ ...withoutReason(row), outage: row.outage !== undefined })),
     observers: new Table('observers'),
-    machines: new Table('machines'),
+    machines: new Table<MachineRow>('machines', withoutReason),
   }),
   secrecy: { observations: 'public', verdicts: 'public', observers: 'public', machines: 'public' },
   commands: {

@@ -87,6 +87,7 @@ function nextRow(machine: string, row: MachineRow, voters: ReadonlySet<string>):
   const [first] = failures;
   if (2 * (votes.length - failures.length) > voters.size) return { ...row, verdict: 'up', reason: '' };
   if (first === undefined || 2 * failures.length <= voters.size || row.verdict === 'unknown') return row;
+  // `reviewOutages` tells machines apart by this text, so every wording must name the machine.
   const reason = `${failures.length} of ${voters.size} observers see the machine ${machine} down; ${first.node}: ${first.detail}`;
   return { ...row, verdict: 'down', reason };
 }

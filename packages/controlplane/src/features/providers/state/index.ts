@@ -3,12 +3,12 @@ import { closed, id, oneOf } from '@flotilla/shared/schema';
 import Type from 'typebox';
 import { commandSchema, nodeIdField, textField } from '../../../state/command-schema.ts';
 import type { StateFeature } from '../../../state/feature.ts';
-import { Table } from '../../../state/table.ts';
+import { Table, withoutReason } from '../../../state/table.ts';
 import { type ProviderUpdate, UPDATE_MAX_COUNT } from './commands.ts';
 import { ownershipError, planConflicts, reviewAfterPlan } from './configured.ts';
 import { KINDS_IN_ORDER, rebuildDependents, reviewRejected } from './review.ts';
 import { redactSubmission, redactUpdate } from './secrecy.ts';
-import type { ProviderTables } from './tables.ts';
+import type { ProviderTables, Rejection } from './tables.ts';
 import { applyProviderUpdate, withdrawMember } from './update.ts';
 
 export { rangeUsage } from './address-allocation.ts';
@@ -30,7 +30,7 @@ const submission = closed({
 export const providersState: StateFeature<ProviderUpdate, ProviderTables> = {
   tables: () => ({
     submissions: new Table('submissions'),
-    rejections: new Table('rejections'),
+    rejections: new Table<readonly Rejection[]>('rejections', (rows) => rows.map(withoutReason)),
   }),
   secrecy: {
     submissions: { redact: redactSubmission },
