@@ -144,8 +144,7 @@ describe('documents', () => {
       const [version] = release.split('\n');
       expect(headings.length > 0 || version?.endsWith('(not released)'), `${version} lists no changes`).toBe(true);
       expect(release, `${version} has text before its first section`).toMatch(/^.+\n+(### |$)/);
-      const needsSteps = headings.length > 0 && release !== releases.at(-1);
-      expect(headings.includes('Upgrade steps'), `${version} needs upgrade steps`).toBe(needsSteps);
+      expect(headings.includes('Upgrade steps'), `${version} needs upgrade steps`).toBe(headings.length > 0);
       expect(headings, version).toEqual(CHANGELOG_HEADINGS.filter((heading) => headings.includes(heading)));
     }
   });

@@ -31,9 +31,14 @@ test('lists consecutive levels, of which only the last is not released and belon
   expect(FEATURE_LEVELS.at(-1)?.version, 'package.json').toBe(`${VERSION.split('.', 2).join('.')}.0`);
 });
 
-test('finds the version of every level in the changelog and in the table of docs/upgrades.md', () => {
-  const dated = read('CHANGELOG.md').match(/(?<=^## )\S+(?= \(\d)/gm);
-  expect(dated).toEqual(expect.arrayContaining(RELEASED_LEVELS.map(({ version }) => version)));
+test('finds only the current and the previous release in the changelog', () => {
+  // A patch release has the level of the release that it repairs.
+  const listed = new Set(read('CHANGELOG.md').match(/(?<=^## )\d+\.\d+/gm));
+  const kept = FEATURE_LEVELS.slice(-2).map(({ version }) => version.split('.', 2).join('.'));
+  expect([...listed], 'move what still holds of older ones to docs/upgrades-older.md').toEqual(kept.toReversed());
+});
+
+test('finds the version of every level in the table of docs/upgrades.md', () => {
   const lines = read('docs/upgrades.md').split('\n');
   expect(lines).toContain(`| oldest member | ${FEATURE_LEVELS.map(({ version }) => version).join(' | ')} |`);
   expect(lines).toContain(`| feature level | ${FEATURE_LEVELS.map(({ level }) => level).join(' | ')} |`);

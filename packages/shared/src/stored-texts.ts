@@ -1,8 +1,8 @@
 /**
  * Clearer wording for the errors and warnings that the replicated state machine produces.
  *
- * Those texts cannot be edited where they are written. Results are part of the state, so during a
- * rolling upgrade every version must produce the same bytes. They are reworded when they are shown instead.
+ * The previous release digests those texts, so they cannot be edited where they are written for as long as it can be a
+ * peer. They are reworded when they are shown instead. docs/versions.md says when this file can go.
  */
 import type { ErrorDetail } from './errors.ts';
 import { withRemedy } from './remedies/index.ts';
