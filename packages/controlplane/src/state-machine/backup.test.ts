@@ -51,7 +51,7 @@ describe('a backup with secrets', () => {
 
   it('captures a consistent backup while writes continue', () => {
     const log = populatedLog();
-    const { digest } = JSON.parse(file(log, true)) as Backup;
+    const digest = log.machine.digest();
     const texts: string[] = [];
     for (const part of captureBackup(log.state, true)) {
       texts.push(typeof part === 'string' ? part : Buffer.from(part).toString('base64'));
