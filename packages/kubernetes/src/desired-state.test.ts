@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { Cache } from './cache.ts';
 import { DesiredState } from './desired-state.ts';
 import { translateIngresses } from './ingress/index.ts';
-import { submittedOwners } from './legacy-owners.ts';
+import { submittedOwners } from './migrations/host-owners.ts';
 import { endpointsOf } from './services/endpoints.ts';
 import type { Service } from './services/types.ts';
 import { classManifest, ingressManifest, translateIngressManifests } from './testing/ingress.ts';
@@ -50,16 +50,14 @@ it('keeps the owner of a host while its IngressClass is deleted and created agai
   });
 });
 
-it('stores the owner of a host as a route below feature level 8, and as a host from then on', () => {
+it('stores the owner of a host as a resource, also if only a stored route has shown it', () => {
   let stored: readonly Resource[] = [];
-  const lead = (level: number, ...manifests: Manifest[]): string[] => {
+  const lead = (...manifests: Manifest[]): string[] => {
     const next: Translator = (_objects, ...rest) => translateIngresses(objectsOf(manifests), ...rest);
-    const membership = { level, nodes: [] };
     const options = {
       controllerName: 'flotilla.dev/controller',
       isDefault: false,
       targets: 'pods',
-      membership,
     } as const;
     const owners = submittedOwners(stored.map((it) => ({ kind: it.kind, claims: [it] })));
     const update = new DesiredState(
@@ -76,10 +74,10 @@ it('stores the owner of a host as a route below feature level 8, and as a host f
     ingressManifest('new', ['x.test']),
   ];
   const [route, host] = ['route Ingress shop/new', 'host Ingress shop/new'];
-  lead(7, classManifest(), owner);
-  expect(lead(7, rival, owner)).toEqual([route]);
-  expect(lead(8, rival, owner)).toEqual([host]);
-  expect(lead(8, classManifest({}, 'flotilla', 'mistyped'), rival, owner)).toEqual([host]);
-  expect(new Set(lead(8, classManifest(), rival, owner))).toEqual(new Set([route, host]));
-  expect(lead(8, rival)).toEqual([]);
+  lead(classManifest(), owner);
+  stored = stored.filter(({ kind }) => kind !== 'host');
+  expect(lead(rival, owner)).toEqual([host]);
+  expect(lead(classManifest({}, 'flotilla', 'mistyped'), rival, owner)).toEqual([host]);
+  expect(new Set(lead(classManifest(), rival, owner))).toEqual(new Set([route, host]));
+  expect(lead(rival)).toEqual([]);
 });

@@ -4,10 +4,10 @@ import type { Endpoint, Outcome, Resource, Update } from '@flotilla/controlplane
 import { errorText } from '@flotilla/shared';
 import { type Change, keyOf } from './cache.ts';
 import { KindNeeded, requireOwnKinds } from './denied-kinds.ts';
-import { canStoreOwners, type HostOwners, hostResources } from './host-owners.ts';
+import { type HostOwners, hostResources } from './host-owners.ts';
 import { inheritedEndpoints } from './inherited-pools.ts';
 import { LastValid } from './last-valid.ts';
-import { withStatusOwners } from './legacy-owners.ts';
+import { withStatusOwners } from './migrations/host-owners.ts';
 import type { IndexedObjects } from './services/endpoints.ts';
 import type { EndpointSource, ObjectUpdate, Translation, Translator, TranslatorOptions } from './translator.ts';
 
@@ -72,8 +72,7 @@ export class DesiredState {
     }
     this.#sent = next;
     this.#owners = translations.flatMap(({ owners = [] }) => owners);
-    if (canStoreOwners(this.#options.membership))
-      for (const resource of hostResources(this.#owners)) next.set(idOf(resource), resource);
+    for (const resource of hostResources(this.#owners)) next.set(idOf(resource), resource);
     if (sent === null) return { type: 'complete', resources: [...next.values()] };
     const resources = [...next].flatMap(([id, resource]) =>
       isDeepStrictEqual(sent.get(id), resource) ? [] : resource,

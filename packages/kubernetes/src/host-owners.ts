@@ -3,8 +3,6 @@
  * host, so without this record a tenant could take a host by adding it to an older object.
  */
 import type { Resource, ResourceValues } from '@flotilla/controlplane/provider';
-import { LEVEL_OF } from '@flotilla/shared';
-import type { Membership } from './membership.ts';
 
 export interface HostOwner {
   /** `Gateway NAMESPACE/NAME`, or the name of the HTTP listener of an IngressClass. */
@@ -26,8 +24,6 @@ export interface Submission {
 const hostKey = ({ scope, host }: HostOwner): string => `${scope} ${host}`;
 export const ownerKey = ({ scope, host, namespace }: Omit<HostOwner, 'object'>): string =>
   `${scope} ${host} ${namespace}`;
-
-export const canStoreOwners = (membership?: Membership): boolean => (membership?.level ?? 0) >= LEVEL_OF.hostOwners;
 
 /** Returns those of `candidates` whose host has none of `owners`. */
 export function withoutHostsOf(owners: HostOwners, candidates: HostOwners): HostOwner[] {

@@ -7,7 +7,7 @@ export interface Membership {
   readonly level: number;
   /** Sorted by ID. `hosts` are those of the node's API and Raft addresses. */
   readonly nodes: readonly { readonly id: string; readonly hosts: readonly string[] }[];
-  /** By Service, the pools that have signed cookies with their own names, as all do below level 8. */
+  /** By Service, the pools that have signed cookies with their own names, without `scopes`. */
   readonly cookiePools?: ReadonlyMap<string, readonly string[]>;
 }
 

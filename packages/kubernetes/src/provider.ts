@@ -3,12 +3,11 @@ import { on } from 'node:events';
 import { isDeepStrictEqual } from 'node:util';
 import { Worker } from 'node:worker_threads';
 import type { Outcome, Provider, ReadonlyState, Update } from '@flotilla/controlplane/provider';
-import { LEVEL_OF } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
 import type { Applied, Report } from './controller.ts';
 import { inheritedPoolsOf } from './inherited-pools.ts';
 import { type Membership, membershipOf } from './membership.ts';
-import { submittedOwners } from './legacy-owners.ts';
+import { submittedOwners } from './migrations/host-owners.ts';
 import type { KubernetesSettings } from './settings.ts';
 
 const THREAD = new URL('thread.ts', import.meta.url);
@@ -34,10 +33,6 @@ export class KubernetesProvider implements Provider {
     const owners = submittedOwners(Array.from(this.#state().submissions.entries(), ([, row]) => row));
     const plainPools = new Set<string>();
     for (const [name, { upstream }] of this.#state().pools.entries()) if (upstream.tls === null) plainPools.add(name);
-    const poolsBeforeAltNames = new Set<string>();
-    if (this.#membership().level < LEVEL_OF.backendAltNames)
-      for (const [name, { upstream }] of this.#state().pools.entries())
-        if (upstream.tls !== null) poolsBeforeAltNames.add(name);
     const allocatedIps = new Map<string, string>();
     for (const [, { allocated }] of this.#state().allocations.entries())
       for (const { name, ip } of allocated) allocatedIps.set(name, ip);
@@ -53,7 +48,6 @@ export class KubernetesProvider implements Provider {
         inherited,
         inheritedPools,
         plainPools,
-        poolsBeforeAltNames,
         allocatedIps,
         membership,
       },

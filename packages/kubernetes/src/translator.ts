@@ -107,8 +107,6 @@ export interface TranslatorOptions {
   /** The names of the listeners and pools that the leader took over. Only its first translation gets them. */
   readonly inherited?: ReadonlySet<string> | undefined;
   readonly inheritedPools?: readonly InheritedPool[];
-  /** The pools that were in use with TLS while the cluster did not support `subjectAltNames` yet. */
-  readonly poolsBeforeAltNames?: ReadonlySet<string>;
   /** The allocated IP addresses, by resource name. The status of a Service can lag behind its allocation. */
   readonly allocatedIps?: ReadonlyMap<string, string>;
 }

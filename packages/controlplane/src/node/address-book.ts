@@ -39,10 +39,10 @@ export function peerAddresses({ self, conf, state, learnedAddresses, peers }: Ad
   });
 }
 
-/** Whether Raft paces the learners. Versions below feature level 7 would take the pauses for a lost leader. */
+/** Whether Raft paces the learners. */
 export function pacesLearners({ self, conf, state }: Pick<AddressSources, 'self' | 'conf' | 'state'>): boolean {
   const members = replicasOf(conf);
-  // A joining node knows neither the level nor the size of the cluster, and may have to wait for its snapshot.
+  // A joining node does not know the size of the cluster, and may have to wait for its snapshot.
   if (state.meta.index === 0) return !members.includes(self);
   return !isFullMesh(state, members.length);
 }

@@ -1,6 +1,6 @@
 /** Checks whether a revision is being served and whether ports are free, on this node or on all live nodes. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { isWildcard, LEVEL_OF, type PortError, type ServedResponse } from '@flotilla/shared';
+import { isWildcard, type PortError, type ServedResponse } from '@flotilla/shared';
 import { canBindTransparently } from '@flotilla/shared/runtime';
 import type { ServingStatus, Wait } from '../api/context.ts';
 import type { ClusterHost } from '../host/cluster-host.ts';
@@ -11,7 +11,6 @@ import { checkPeerPorts, checkPorts, type PortQuery } from '../rpc/port-check.ts
 import { refuseUnserved, servedByPeer, type ServedQuery } from '../rpc/served.ts';
 import type { ControlSettings } from '../ports.ts';
 import type { Publisher } from '../publish/publisher.ts';
-import { supportedLevel } from '../state/held-version.ts';
 import type { StartupGate } from './startup-gate.ts';
 
 const INDEX_POLL_MS = 5;
@@ -52,10 +51,8 @@ export class Serving implements ServingStatus {
     const timeoutMs = CONFIRM_TIMEOUT_MS;
     const confirms = async (id: string): Promise<boolean> => {
       if (id === nodeId) return this.#reaches(index, timeoutMs);
-      const row = state.members.get(id);
-      if (row?.alive !== true) return false;
-      const position = `revision=${revision}${supportedLevel(row) >= LEVEL_OF.backendUsage ? `&index=${index}` : ''}`;
-      const path = `/v1/served?${position}&timeoutMs=${timeoutMs}`;
+      if (state.members.get(id)?.alive !== true) return false;
+      const path = `/v1/served?revision=${revision}&index=${index}&timeoutMs=${timeoutMs}`;
       const response = await callMember(id, { method: 'GET', path, caller, timeoutMs, keepAlive: true }).catch(
         () => null,
       );

@@ -1,6 +1,6 @@
 /**
  * Calls another node's API on behalf of a client, with this node's signature. Falls back to the client's own token if
- * the peer cannot verify the signature, because it runs an older version or does not have this node's new key yet.
+ * the peer cannot verify the signature, because it does not have this node's new key yet.
  */
 import { FlotillaError } from '@flotilla/shared';
 import { callNode, type NodeCall } from './node-call.ts';

@@ -69,23 +69,6 @@ describe('calls for a client whose token the peers do not know', () => {
   });
 });
 
-describe('a cluster at an older feature level', () => {
-  it('forwards the token of the client to peers at an older feature level', async () => {
-    const mixed = new TestCluster({ tokens: PREVIOUS, joinToken: 'previous', featureLevel: 3 });
-    try {
-      const [old] = (await mixed.start(1)) as [TestNode];
-      await old.whenReady();
-      const joined = await mixed.join('n2', old);
-      await joined.whenReady();
-      const status = await withToken(joined, 'previous', '/v1/members/n1/status');
-      expect([status.status, status.body.node?.id], status.text).toEqual([200, 'n1']);
-      expect((await withToken(joined, 'wrong', '/v1/members/n1/status')).status).toBe(401);
-    } finally {
-      await mixed.close();
-    }
-  });
-});
-
 describe('calls that no member has signed', () => {
   it('rejects forged and malformed signatures without locking out the client address', async () => {
     const [second] = others as [TestNode];

@@ -9,7 +9,7 @@ import type { ClusterHost } from '../host/cluster-host.ts';
 import { NODE_CALL_AGE_MAX_MS } from '../limits.ts';
 import type { ApiRole } from '../ports.ts';
 
-/** The header that carries the signature. Older versions ignore it and require the client's token. */
+/** The header that carries the signature. */
 export const CALL_FIELD = 'x-flotilla-call';
 
 /** The client's identity, as authenticated by the node that received its request. */

@@ -12,7 +12,7 @@ import { CALL_FIELD, NodeIdentity } from './node-identity.ts';
 import { PeerLinks } from './peer-links.ts';
 
 async function startPair(authority?: TestAuthority) {
-  const members = new Map<string, { api: string; version: string; featureLevel: number; callKey: string }>();
+  const members = new Map<string, { api: string; callKey: string }>();
   const start = async (nodeId: string) => {
     const files = await authority?.issue(nodeId);
     const server = files === undefined ? createServer() : createTlsServer(files);
@@ -22,7 +22,7 @@ async function startPair(authority?: TestAuthority) {
     const state = { members, meta: { logTimeMs: 0 } };
     const host = () => ({ nodeId, state, raft: { clusterId: 'test' } }) as unknown as ClusterHost;
     const identity = new NodeIdentity(host);
-    members.set(nodeId, { api, version: '', featureLevel: 8, callKey: identity.publicKey });
+    members.set(nodeId, { api, callKey: identity.publicKey });
     const events: unknown[] = [];
     const log = { debug: () => undefined, error: () => void events.push('error') };
     const tls = () => (files === undefined ? null : { ca: [String(files.ca)] });

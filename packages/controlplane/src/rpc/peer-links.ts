@@ -7,9 +7,8 @@ import { connect, isIP, Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { connect as connectTls, createSecureContext, type SecureContext } from 'node:tls';
 import { isDeepStrictEqual } from 'node:util';
-import { type HostPort, LEVEL_OF, parseHostPort } from '@flotilla/shared';
+import { type HostPort, parseHostPort } from '@flotilla/shared';
 import { alignedInterval, type Logger, nodeHttp, peerTlsOptions, reportBug } from '@flotilla/shared/runtime';
-import { supportedLevel } from '../state/held-version.ts';
 import type { MemberRow } from '../state/members.ts';
 import { CALL_FIELD, type NodeIdentity } from './node-identity.ts';
 import type { TlsFor } from './node-tls.ts';
@@ -25,7 +24,7 @@ const REDIAL_MAX_MS = 1_000;
 
 export interface PeerLinksOptions {
   readonly nodeId: string;
-  readonly member: (id: string) => Pick<MemberRow, 'api' | 'version' | 'featureLevel'> | undefined;
+  readonly member: (id: string) => Pick<MemberRow, 'api'> | undefined;
   readonly identity: Pick<NodeIdentity, 'sign' | 'verifiedClaim'>;
   readonly tls: TlsFor;
   readonly log: Pick<Logger, 'debug' | 'error'>;
@@ -138,7 +137,7 @@ export class PeerLinks {
     const { id, path } = peer;
     const { member, identity, log } = this.#options;
     const row = member(id);
-    const address = row !== undefined && supportedLevel(row) >= LEVEL_OF.peerLinks ? parseHostPort(row.api) : null;
+    const address = row === undefined ? null : parseHostPort(row.api);
     const signature = address && identity.sign(id, { method: 'GET', path }, { role: 'operator', actor: 'link' });
     if (address === null || signature === null) return this.#dialLater(peer);
     const socket = this.#connect(id, address).on('error', () => socket.destroy());

@@ -24,9 +24,9 @@ export interface PeerView {
   readonly ready: boolean;
   /** True if the peer works (see node/work-monitor.ts), so its state is up to date. */
   readonly current: boolean;
-  /** True if the peer's disk hangs. Versions up to 0.5.0 do not report this. */
+  /** True if the peer's disk hangs. */
   readonly stalled: boolean;
-  /** True if the peer's disk is full or nearly full. Older versions do not report this. */
+  /** True if the peer's disk is full or nearly full. */
   readonly diskFull: boolean;
   readonly appliedIndex: number;
   readonly connections: number;
@@ -34,7 +34,7 @@ export interface PeerView {
   readonly reasons: readonly string[];
   /** The peer's latest traffic sample, or null if it sent none. */
   readonly load: RecentLoad | null;
-  /** A digest of the peer's own problems, '' if it has none, or null if it is starting or its version sends none. */
+  /** A digest of the peer's own problems, '' if it has none, or null if it is starting. */
   readonly problems: string | null;
   /** When the response arrived, as a value of `performance.now()`. */
   readonly atMs: number;

@@ -77,7 +77,7 @@ export const serviceTargets = ({ spec }: BackendTlsPolicy): PolicyTarget[] =>
 function checkPolicy(object: BackendTlsPolicy, objects: Objects): CheckedPolicy {
   const { hostname: serverName, caCertificateRefs = [] } = object.spec.validation;
   const subjectAltNames = altNamesOf(object);
-  // A list of only the hostname needs no setting, and so also works before the cluster has feature level 7.
+  // A list of only the hostname needs no setting.
   const names = { serverName, ...(subjectAltNames.some((name) => name !== serverName) && { subjectAltNames }) };
   const results = caCertificateRefs.map((reference) => authorityOf(reference, namespaceOf(object), objects));
   const bundles = results.filter((result) => typeof result === 'string');

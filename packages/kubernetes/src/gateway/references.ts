@@ -120,15 +120,7 @@ export class References {
           ...(tls === undefined ? plain : { upstream: { protocol: usesHttp2 ? 'h2' : 'http1', tls } }),
         },
       });
-    let result = poolWith(policy?.tls);
-    // During an upgrade, the cluster would reject the list. Version 0.4.0 verified only the hostname among its names.
-    const { subjectAltNames, ...released } = policy?.tls ?? NO_TLS;
-    if (
-      result.ok &&
-      this.#options.poolsBeforeAltNames?.has(result.pool.name) &&
-      subjectAltNames?.includes(released.serverName ?? '')
-    )
-      result = poolWith(released);
+    const result = poolWith(policy?.tls);
     if (!result.ok) return { reason: 'BackendNotFound', message: result.message };
 
     const lacking = policy === undefined ? 'BackendTLSPolicy' : policy.unresolved && 'ConfigMap';

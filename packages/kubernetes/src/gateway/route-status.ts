@@ -1,6 +1,5 @@
 /** Computes the statuses of routes. The entries of other controllers stay unchanged, and in their positions. */
 import type { HostOwners } from '../host-owners.ts';
-import { hostsMessage } from '../legacy-owners.ts';
 import { forwardedName } from '../listener-settings/apply.ts';
 import type { Objects, ObjectUpdate } from '../translator.ts';
 import type { Binding, Parent } from './attachment.ts';
@@ -80,6 +79,9 @@ function orphaned(
   return [{ ...entry, conditions: conditionsOf([finding], route, conditions, now) }];
 }
 
+/** Ends the message of a route's Accepted condition. A new leader parses it for hosts that have no stored owner. */
+const hostsMessage = (hosts: readonly string[]): string => `Host names: ${hosts.join(', ')}`;
+
 const recordOf = (hosts: readonly string[]): string => (hosts.length === 0 ? '' : ` ${hostsMessage(hosts)}`);
 
 const referenceKey = ({ namespace, name, sectionName, port }: ParentReference): string =>
@@ -116,7 +118,7 @@ function findingsOf(
   const conflicts = taken.length > 0 ? [conflict] : [];
   const problems = [...new Set([...rules.invalid, ...rejected, ...ofCopies, ...conflicts])].join('. ');
   const detached = retained.length === 0 ? '' : `No longer served: ${retained.join(', ')}. `;
-  // An older version would make the solver the owner of any host names that its status lists.
+  // A new leader would make the solver the owner of any host names that its status lists.
   const hosts = isTrustedSolver(parent)
     ? 'An ACME challenge claims no host name.'
     : detached + hostsMessage([...hostsOf(granted), ...retained]);

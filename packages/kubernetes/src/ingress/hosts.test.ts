@@ -2,7 +2,7 @@
 import { X509Certificate } from 'node:crypto';
 import { CERTIFICATE_ONE, CERTIFICATE_TWO } from '@flotilla/shared/testing';
 import { expect, test } from 'vitest';
-import { submittedOwners } from '../legacy-owners.ts';
+import { submittedOwners } from '../migrations/host-owners.ts';
 import {
   classManifest,
   ingressManifest as ingress,

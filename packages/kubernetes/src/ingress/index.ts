@@ -1,7 +1,5 @@
 /** Translates IngressClasses and Ingresses, and reports their addresses and problems. */
 import type { Outcome } from '@flotilla/controlplane/provider';
-import { canStoreOwners } from '../host-owners.ts';
-import { placeholderRoute } from '../legacy-owners.ts';
 import type { KubernetesObject, ObjectUpdate, Translator } from '../translator.ts';
 import { Refusal } from './annotations.ts';
 import { translateWithSettings } from './class-settings.ts';
@@ -41,7 +39,6 @@ export const translateIngresses: Translator = (objects, options, owners = []) =>
   const orphaned = retained.filter(
     ({ scope }) => !foreign.includes(scope) && !output.resources.has(`listener ${scope}`),
   );
-  if (!canStoreOwners(options.membership)) for (const owner of orphaned) output.add(placeholderRoute(owner));
   const orphanedHosts = new Set(orphaned.map(({ namespace, host }) => `${namespace} ${host}`));
   const isOrphan = (ingress: Ingress): boolean =>
     namesOf(ingress).some((host) => orphanedHosts.has(`${ingress.metadata.namespace} ${host}`));

@@ -76,7 +76,7 @@ export function translateClass(
     for (const { key, order, ingress, http, https } of [...challenges, ...routesOf(host, output)]) {
       const add = (scheme: 'http' | 'https', route: RouteInput): void => {
         const value = { listener: listeners[scheme], order, route };
-        // Below feature level 8, routes record the owner of a host, even if the host only refuses requests.
+        // A route is attributed to the owner of its host, even if the host only refuses requests.
         const claimant = ingress ?? alias?.ingress ?? users[0];
         const owner = claimant === undefined ? object : labelOf(claimant);
         output.add({ kind: 'route', name: routeName(`${className} ${scheme}://${name} ${key}`), object: owner, value });

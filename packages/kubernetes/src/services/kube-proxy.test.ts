@@ -1,4 +1,5 @@
 /** Tests the translation of Services that kube-proxy serves. */
+import { FEATURE_LEVEL } from '@flotilla/shared';
 import { expect, it } from 'vitest';
 import { type Manifest, objectsOf } from '../testing/objects.ts';
 import { servicePool } from './backend.ts';
@@ -17,7 +18,7 @@ const NODES = ['first', 'b.lan', 'other'].map(
     status: { addresses: [{ type: 'InternalIP', address: `10.0.0.${at + 1}` }] },
   }),
 );
-const membership = { level: 7, nodes: MEMBERS };
+const membership = { level: FEATURE_LEVEL, nodes: MEMBERS };
 const OPTIONS = {
   controllerName: 'flotilla.dev/controller',
   isDefault: true,
@@ -63,8 +64,8 @@ it('avoids a Node whose network is unavailable, unless no other is left', () => 
   const status = { conditions: [{ type: 'NetworkUnavailable', status: 'True' }] };
   const manifests: Manifest[] = [service('web'), { kind: 'Node', metadata: { name: 'booting' }, status }];
   const nodesWith = (others: typeof MEMBERS) =>
-    translate(manifests, { membership: { level: 7, nodes: [...others, { id: 'booting', hosts: [] }] } }).forwardings[0]
-      ?.nodes;
+    translate(manifests, { membership: { level: FEATURE_LEVEL, nodes: [...others, { id: 'booting', hosts: [] }] } })
+      .forwardings[0]?.nodes;
   expect([nodesWith(MEMBERS), nodesWith([])]).toEqual([['a', 'b-lan'], ['booting']]);
 });
 
@@ -80,7 +81,7 @@ it('requests only addresses, on the nodes that run on a Node, with the source ra
     modes: ['VIP'],
     reasons: [''],
   });
-  const beside = translate([service('web')], { membership: { level: 7, nodes: MEMBERS.slice(2) } });
+  const beside = translate([service('web')], { membership: { level: FEATURE_LEVEL, nodes: MEMBERS.slice(2) } });
   expect(beside).toMatchObject({ forwardings: [{ nodes: [] }], reasons: ['NoEligibleNode'] });
 });
 
@@ -137,9 +138,8 @@ it('keeps a shared address for a proxied Service, and keeps its port from kube-p
   });
 });
 
-it('proxies a Service during an upgrade, if it needs the PROXY protocol, and as a backend', () => {
+it('proxies a Service if it needs the PROXY protocol, and as a backend', () => {
   const proxied = { forwardings: [undefined], listenersCount: 1, modes: ['Proxy'], reasons: ['KubeProxyNotUsed'] };
-  expect(translate([service('web')], { membership: { ...membership, level: 6 } })).toEqual(proxied);
   expect(translate([service('web', {}, { 'flotilla.dev/proxy-protocol': 'v2' })])).toEqual(proxied);
   const pool = servicePool(objectsOf([service('web')]), OPTIONS, { namespace: 'shop', service: 'web', port: 80 });
   expect(pool).toMatchObject({ endpointSource: { targets: 'pods' } });

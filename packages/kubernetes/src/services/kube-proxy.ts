@@ -3,7 +3,7 @@
  * port filter of the address, and which Flotilla nodes may hold it.
  */
 import type { AddressRequest } from '@flotilla/controlplane/provider';
-import { canonicalIp, isCidr, LEVEL_OF } from '@flotilla/shared';
+import { canonicalIp, isCidr } from '@flotilla/shared';
 import type { Membership } from '../membership.ts';
 import type { Objects, TranslatorOptions } from '../translator.ts';
 import { targetsOf } from './backend.ts';
@@ -37,7 +37,7 @@ export class KubeProxyPlan {
     const nodePorts = nodePortUsers(objects);
     this.#machines = machinesOf(options.membership?.nodes ?? [], objects.list<Node>('Node'));
     for (const [service, { addresses }] of wanted) {
-      const obstacle = obstacleOf(service, addresses, options);
+      const obstacle = obstacleOf(service, addresses);
       if (obstacle === undefined) this.services.set(service, closedPorts(service, nodePorts));
       else this.#warn(service, 'KubeProxyNotUsed', `Flotilla proxies this Service to its pods, because ${obstacle}.`);
     }
@@ -155,9 +155,7 @@ function machinesOf(members: Membership['nodes'], nodes: readonly Node[]): Map<s
 }
 
 /** Returns why a Service must be proxied although it asks for kube-proxy. */
-function obstacleOf(service: Service, addresses: readonly Address[], options: TranslatorOptions): string | undefined {
-  if ((options.membership?.level ?? 0) < LEVEL_OF.addressForwarding)
-    return `the targets kube-proxy need feature level ${LEVEL_OF.addressForwarding}. It switches when all Flotilla nodes are upgraded`;
+function obstacleOf(service: Service, addresses: readonly Address[]): string | undefined {
   // Pods that trust a PROXY header would accept one that the client wrote.
   if (proxyProtocolOf(service) !== 'none') return 'kube-proxy cannot send the PROXY protocol. Remove that annotation';
   for (const { port, protocol = 'TCP' } of service.spec?.ports ?? []) {

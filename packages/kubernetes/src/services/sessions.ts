@@ -3,7 +3,6 @@
  * of annotations, and an edit replaces the pool.
  */
 import type { ResourceValues } from '@flotilla/controlplane/provider';
-import { LEVEL_OF } from '@flotilla/shared';
 import type { Objects, TranslatorOptions } from '../translator.ts';
 import { type PoolRequest, servicePool } from './backend.ts';
 
@@ -18,8 +17,8 @@ export function withSessionScopes(
   request: PoolRequest,
   settings: Pool,
 ): Pool {
-  const { level = 0, cookiePools } = options.membership ?? {};
-  if (settings.affinity?.type !== 'cookie' || level < LEVEL_OF.cookieScopes) return settings;
+  const cookiePools = options.membership?.cookiePools;
+  if (settings.affinity?.type !== 'cookie') return settings;
   const shared = servicePool(objects, options, { ...request, variant: 'sessions' });
   if (!shared.ok) return settings;
   const scopes = [shared.pool.name, ...(cookiePools?.get(shared.pool.object) ?? [])].slice(0, SCOPES_MAX_COUNT);

@@ -4,7 +4,7 @@ import { byCodeUnit } from '@flotilla/controlplane/testing';
 import type { Config } from '@flotilla/shared';
 import { validateConfig } from '@flotilla/shared/schema';
 import type { HostOwners } from '../host-owners.ts';
-import { withStatusOwners } from '../legacy-owners.ts';
+import { withStatusOwners } from '../migrations/host-owners.ts';
 import { type Manifest, objectsOf } from './objects.ts';
 import type { Translation, TranslatorOptions } from '../translator.ts';
 import { translateGateways } from '../gateway/index.ts';

@@ -1,11 +1,8 @@
 /**
  * MessagePack encoding of the frames that open a formation exchange or a snapshot stream. Newer versions may add
  * fields, which older versions ignore. Every field is validated on read, so malformed input throws FormatError.
- *
- * This encoding is used only if the peer announced support in the handshake. Other peers use the fixed layout, which
- * starts with a different byte.
  */
-import { isPacked, pack, unpack } from '@flotilla/shared/packed';
+import { pack, unpack } from '@flotilla/shared/packed';
 import type { ConfState, SnapshotMeta } from '../core/types.ts';
 import { FormatError } from './bytes.ts';
 import type { ByteWriter } from './bytes.ts';
@@ -20,9 +17,7 @@ export function writePacked(writer: ByteWriter, value: object): void {
   writer.raw(bytes);
 }
 
-/** Decodes a MessagePack payload. Returns null if the payload uses the fixed layout. */
-export function readPacked(payload: Buffer): PackedFields | null {
-  if (!isPacked(payload)) return null;
+export function readPacked(payload: Buffer): PackedFields {
   const unpacked = unpack(payload, DEPTH_MAX_COUNT);
   if (!unpacked.ok) throw new FormatError(`the frame ${unpacked.error}`);
   return new PackedFields(unpacked.value);

@@ -39,7 +39,7 @@ export interface LogClock {
 export interface MajorityClock {
   readonly lowLeadMs: number;
   readonly highLeadMs: number;
-  /** False if a replica has an older version, which assumes that log time runs at its usual rate. */
+  /** False if log time must keep its usual rate although it is far ahead, because no majority confirms the clocks. */
   readonly maySlowDown: boolean;
 }
 

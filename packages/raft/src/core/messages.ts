@@ -29,7 +29,7 @@ export interface VoteResponse {
   /** As in {@link VoteRequest}. */
   readonly commit?: Index;
   readonly commitTerm?: Term;
-  /** The sender's wall clock, which its driver adds. Versions before 0.8.0 neither send nor accept it. */
+  /** The sender's wall clock, which its driver adds. */
   readonly wallMs?: number | undefined;
 }
 

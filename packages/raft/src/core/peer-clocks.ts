@@ -12,7 +12,7 @@ export function notePeerClock(s: RaftState, from: ReplicaId, { wallMs }: VoteRes
   for (const id of s.peerLeadsMs.keys()) if (!members.has(id)) s.peerLeadsMs.delete(id);
 }
 
-/** A replica of an older version reports no clock, and is taken to agree with this one. */
+/** A replica whose response has no clock is taken to agree with this one. */
 export function majorityClock(s: RaftState): MajorityClock {
   const boundWith = (unknownMs: number): number =>
     quorumValue(s.conf, (id) => {
@@ -22,7 +22,6 @@ export function majorityClock(s: RaftState): MajorityClock {
   return {
     lowLeadMs: boundWith(-Infinity),
     highLeadMs: boundWith(Infinity),
-    // This reads all members, so it is computed only while log time is far ahead.
-    maySlowDown: s.aheadSinceMs !== undefined && membersOf(s.conf).every((id) => s.peerLeadsMs.get(id) !== null),
+    maySlowDown: true,
   };
 }

@@ -133,7 +133,7 @@ export interface RaftState extends LogClock {
   readonly mayVote: boolean;
   /** Selects the proposals that a leader accepts despite `diskFull`. */
   readonly isEssential: CoreOptions['isEssential'];
-  /** The leads of the peers' wall clocks, or null for a peer of an older version. Written by peer-clocks.ts. */
+  /** The leads of the peers' wall clocks, or null if a response had none. Written by peer-clocks.ts. */
   readonly peerLeadsMs: Map<ReplicaId, number | null>;
 
   /** Latest term seen. Never decreases, and is persisted before dependent messages are sent. Written by roles.ts. */

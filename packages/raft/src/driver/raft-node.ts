@@ -140,8 +140,7 @@ export class RaftNode {
 
   /**
    * Call this before work that blocks the event loop for longer than an election timeout, and call the returned
-   * function afterwards. Peers then wait up to 20 s for this process, unless its connections are reset. All members
-   * must run version 0.3.0 or later.
+   * function afterwards. Peers then wait up to 20 s for this process, unless its connections are reset.
    */
   announceBusy(): () => void {
     return this.#busy.begin();

@@ -26,8 +26,6 @@ export class Connection {
   /** Time at which data was last received. */
   lastReceivedMs: number;
   maxQueueBytes: number = FRAME_HANDSHAKE_MAX_BYTES;
-  /** The feature bits that the peer announced in the handshake. */
-  features = 0;
   /** The secret that the peer proved in the handshake. */
   secret = '';
   readonly #reader = new FrameReader(FRAME_HANDSHAKE_MAX_BYTES);

@@ -1,13 +1,10 @@
 /** The state that nodes exchange during cluster formation, and its encoding. */
-import { ByteReader, FormatError } from '../codec/bytes.ts';
-import type { ByteWriter } from '../codec/bytes.ts';
-import { readConf, writeConf } from '../codec/meta.ts';
+import { FormatError } from '../codec/bytes.ts';
 import { readPacked, writePacked } from '../codec/packed.ts';
 import type { ConfState, ReplicaId } from '../core/types.ts';
 import type { Clock } from '../driver/ports.ts';
 import type { Connection } from './connection.ts';
 import { FrameType } from './framing.ts';
-import { Feature } from './identity.ts';
 import { FORMATION_HELLO_TIMEOUT_MS } from './limits.ts';
 
 export interface FormationState {
@@ -22,56 +19,22 @@ export interface FormationState {
   readonly view: ReadonlyMap<string, ReplicaId>;
 }
 
-const LIST_MAX_COUNT = 1024;
-
 function sendFormation(connection: Connection, { view, ...state }: FormationState): void {
-  const isPacked = (connection.features & Feature.packed) !== 0;
-  connection.send(FrameType.formation, (writer) => {
-    if (isPacked) writePacked(writer, { ...state, names: [...view.keys()], replicas: [...view.values()] });
-    else writeFormation(writer, { ...state, view });
-  });
-}
-
-function writeFormation(writer: ByteWriter, state: FormationState): void {
-  writer.text(state.replica);
-  writer.text(state.clusterId);
-  writeConf(writer, state.initialConf);
-  writer.texts(state.members);
-  writer.texts([...state.view.keys()]);
-  writer.texts([...state.view.values()]);
+  const fields = { ...state, names: [...view.keys()], replicas: [...view.values()] };
+  connection.send(FrameType.formation, (writer) => writePacked(writer, fields));
 }
 
 function readFormation(payload: Buffer): FormationState {
-  const { names, replicas, ...state } = readPackedFormation(payload) ?? readFixedFormation(payload);
-  if (names.length !== replicas.length) throw new FormatError('names and replicas differ in number');
-  return { ...state, view: new Map(names.map((name, i) => [name, replicas[i] ?? ''])) };
-}
-
-type WireFormation = Omit<FormationState, 'view'> & Readonly<Record<'names' | 'replicas', readonly string[]>>;
-
-function readPackedFormation(payload: Buffer): WireFormation | null {
   const fields = readPacked(payload);
-  if (fields === null) return null;
+  const [names, replicas] = [fields.texts('names'), fields.texts('replicas')];
+  if (names.length !== replicas.length) throw new FormatError('names and replicas differ in number');
   return {
     replica: fields.text('replica'),
     clusterId: fields.text('clusterId'),
     initialConf: fields.conf('initialConf'),
     members: fields.texts('members'),
-    names: fields.texts('names'),
-    replicas: fields.texts('replicas'),
+    view: new Map(names.map((name, i) => [name, replicas[i] ?? ''])),
   };
-}
-
-function readFixedFormation(payload: Buffer): WireFormation {
-  const reader = new ByteReader(payload);
-  const replica = reader.text();
-  const clusterId = reader.text();
-  const initialConf = readConf(reader);
-  const members = reader.texts(LIST_MAX_COUNT);
-  const names = reader.texts(LIST_MAX_COUNT);
-  const replicas = reader.texts(LIST_MAX_COUNT);
-  reader.finish();
-  return { replica, clusterId, initialConf, members, names, replicas };
 }
 
 /** Sends the local formation state and resolves with the peer's. */

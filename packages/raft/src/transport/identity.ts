@@ -25,13 +25,8 @@ export interface LocalIdentity {
   readonly refusals: Refusals;
 }
 
-/** Feature bits in the handshake. Each side may use the features that the other announces. */
-export const Feature = {
-  /** Supports MessagePack frames; see codec/packed.ts. */
-  packed: 1,
-  /** Accepts the `heartbeat` channel; see heartbeat-thread.ts. */
-  heartbeatLane: 2,
-  /** Accepts `wallMs` in responses. */
-  clocks: 4,
-} as const;
-export const FEATURES: number = Feature.packed | Feature.heartbeatLane | Feature.clocks;
+/**
+ * The feature bits in the handshake: MessagePack frames (1), the `heartbeat` channel (2) and `wallMs` in responses (4).
+ * Every supported version has all three, but the previous release uses them only with a peer that announces them.
+ */
+export const FEATURES = 0b111;

@@ -208,7 +208,6 @@ class PendingHandshake {
     const refused = isWelcome ? this.#handlers.admit(hello) : 'BUSY';
     if (refused !== null) return this.#refuse(refused, hello.from, hello.channel);
     this.#finish();
-    this.#connection.features = hello.features;
     this.#connection.secret = secret;
     const ready = prove(secret, 'server', this.#helloBytes, this.#challengeBytes);
     this.#connection.send(FrameType.ready, (frame) => frame.raw(ready));

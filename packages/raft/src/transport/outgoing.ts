@@ -195,7 +195,6 @@ class Attempt {
     if (this.#settled) return;
     this.#settled = true;
     this.#timer.cancel();
-    this.#connection.features = challenge.features;
     // Ignore events until the owner installs its handlers. It can detect an early close with `connection.closed`.
     this.#connection.handlers = { onFrame: () => undefined, onClosed: () => undefined };
     this.#resolve({ connection: this.#connection, peer: challenge.replica });

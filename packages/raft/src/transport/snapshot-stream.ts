@@ -6,13 +6,11 @@
  *   sender → chunk … end          receiver → done (ok, reason)
  */
 import { ByteReader, FormatError } from '../codec/bytes.ts';
-import { readSnapshotMeta, writeSnapshotMeta } from '../codec/meta.ts';
 import { readPacked, writePacked } from '../codec/packed.ts';
 import type { ReplicaId, SnapshotMeta, Term } from '../core/types.ts';
 import type { Clock, TransportHandlers } from '../driver/ports.ts';
 import type { Connection } from './connection.ts';
 import { FrameType } from './framing.ts';
-import { Feature } from './identity.ts';
 import { SNAPSHOT_RESPONSE_TIMEOUT_MS, SNAPSHOT_FRAME_BYTES, SNAPSHOT_WAITING_MAX_COUNT } from './limits.ts';
 
 export interface OutboundSnapshot {
@@ -25,11 +23,7 @@ export interface OutboundSnapshot {
 export async function streamSnapshot(connection: Connection, snapshot: OutboundSnapshot, clock: Clock): Promise<void> {
   const responses = new Responses(connection);
   const { term, meta } = snapshot;
-  connection.send(FrameType.snapshotBegin, (writer) => {
-    if ((connection.features & Feature.packed) !== 0) return writePacked(writer, { term, meta });
-    writer.u53(term);
-    writeSnapshotMeta(writer, meta);
-  });
+  connection.send(FrameType.snapshotBegin, (writer) => writePacked(writer, { term, meta }));
   const withTimeout = <T>(wait: Promise<T>): Promise<T> => {
     const timer = clock.setTimer(clock.nowMs() + SNAPSHOT_RESPONSE_TIMEOUT_MS, () => connection.close('silent'));
     return wait.finally(() => timer.cancel());
@@ -145,12 +139,7 @@ export function acceptSnapshot(connection: Connection, from: ReplicaId, handlers
 
 function readBegin(payload: Buffer): Pick<OutboundSnapshot, 'term' | 'meta'> {
   const fields = readPacked(payload);
-  if (fields !== null) return { term: fields.integer('term'), meta: fields.snapshot('meta') };
-  const reader = new ByteReader(payload);
-  const term = reader.u53();
-  const meta = readSnapshotMeta(reader);
-  reader.finish();
-  return { term, meta };
+  return { term: fields.integer('term'), meta: fields.snapshot('meta') };
 }
 
 /** Buffers chunks between the socket and the disk, and pauses the socket if the disk falls behind. */

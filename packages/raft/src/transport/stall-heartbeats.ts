@@ -6,7 +6,7 @@ import type { Place } from '../driver/ports.ts';
 import type { Connection } from './connection.ts';
 import { ownStatFile } from './hang-meter.ts';
 import type { HeartbeatLaneChange, HeartbeatTargets, HeartbeatThreadData } from './heartbeat-thread.ts';
-import { Feature, type LocalIdentity } from './identity.ts';
+import type { LocalIdentity } from './identity.ts';
 import type { TcpTransportOptions } from './options.ts';
 
 const THREAD = new URL('heartbeat-thread.ts', import.meta.url);
@@ -58,8 +58,7 @@ export class StallHeartbeats {
    */
   setControlLane(peer: ReplicaId, connection: Connection | null): void {
     if (this.#data.maxStallMs === 0) return;
-    const isSupported = connection !== null && (connection.features & Feature.heartbeatLane) !== 0;
-    const address = isSupported ? remoteOf(connection.socket) : null;
+    const address = connection === null ? null : remoteOf(connection.socket);
     if (address === null) {
       this.#peers.delete(peer);
     } else {

@@ -17,7 +17,7 @@ import { requestFormation } from './formation-hello.ts';
 import type { FormationState } from './formation-hello.ts';
 import { SESSION_BYTES } from './handshake.ts';
 import type { Hello } from './handshake.ts';
-import { Feature, type LocalIdentity } from './identity.ts';
+import type { LocalIdentity } from './identity.ts';
 import { Incoming } from './incoming.ts';
 import * as limits from './limits.ts';
 import { OneOffConnections } from './one-off-connections.ts';
@@ -222,9 +222,7 @@ export class TcpTransport implements Transport {
       return false;
     }
     const size = message.type === 'append' ? appendBytes(message) : 0;
-    const known =
-      'wallMs' in message && (connection.features & Feature.clocks) === 0 ? { ...message, wallMs: undefined } : message;
-    const sent = connection.send(messageTag(message), (writer) => writeMessage(writer, known), size);
+    const sent = connection.send(messageTag(message), (writer) => writeMessage(writer, message), size);
     if (!sent) this.#metrics.messageDropped?.(lane, 'full');
     // The core has already batched the entries. The follower can write them while this thread applies earlier ones.
     else if (message.type === 'busy' || (message.type === 'append' && message.entries.length > 0)) connection.flush();

@@ -16,13 +16,13 @@ export interface Heartbeat {
   readonly appliedIndex: Index;
   /** Null if the node does not know the log time yet. */
   readonly logTimeMs: number | null;
-  /** The node's wall clock, only while it does not know the log time. Versions before 0.8.0 ignore this. */
+  /** The node's wall clock, only while it does not know the log time. */
   readonly wallMs?: number;
   /** Recent digests of the node's state, by index. */
   readonly checkpoints: readonly (readonly [Index, string])[];
-  /** The next heartbeat may be late, because of work that blocks the event loop. Written only at feature level 5. */
+  /** The next heartbeat may be late, because of work that blocks the event loop. */
   readonly isBusy?: true;
-  /** The node keeps losing the race for the tail. Versions before 0.5.0 ignore this. */
+  /** The node keeps losing the race for the tail. */
   readonly isStarved?: true;
 }
 

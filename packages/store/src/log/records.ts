@@ -6,7 +6,7 @@
  *   large/<index>-<id>/<n>        pieces of a command that does not fit into a batch
  *   snapshot/<cluster>            the manifest of the latest snapshot
  *   snapshots/<index>-<id>/<n>    pieces of a snapshot
- *   owner/<cluster>               proof of the cluster secret; since 0.3.0, and ignored by earlier versions
+ *   owner/<cluster>               proof of the cluster secret
  *   nodes/<replica>               the heartbeat of a node
  *
  * A batch is a human-readable line of JSON, followed by its entries in the block format of the embedded log.

@@ -7,8 +7,7 @@ import type { ApiContext } from '../../api/context.ts';
 import { callerOf, conditions, fresh } from '../../api/exchange.ts';
 import { routeGroup } from '../../api/route.ts';
 import { noLeaderError } from '../../host/no-leader.ts';
-import { commandLevel, TEXT_MAX_CHARS } from '../../state-machine/index.ts';
-import { needLevel } from '../configuration/index.ts';
+import { TEXT_MAX_CHARS } from '../../state-machine/index.ts';
 import { changeKeys, deactivate } from './account-changes.ts';
 import type { Issuer } from './issuer.ts';
 import type { AccountJob } from './job.ts';
@@ -18,7 +17,6 @@ export function accountRoutes(app: FastifyInstance, api: ApiContext, issuerOf: (
   const routes = routeGroup(app, api, 'configuration');
   async function onLeader<T>(request: FastifyRequest, change: (jobFor: (account: string) => AccountJob) => Promise<T>) {
     const host = api.host();
-    await needLevel(host, commandLevel('acme.key-begin'), 'changes of ACME accounts');
     const { role, leader } = host.status();
     if (leader === null) throw noLeaderError(host);
     const issuer = role === 'leader' ? await issuerOf() : null;

@@ -358,14 +358,3 @@ it('shares the directory and the nonces among orders and requests for ARI', asyn
   expect([ca.received('ari').length, ca.received('directory').length]).toEqual([12, 1]);
   expect(ca.received('nonce').length).toBeLessThanOrEqual(JOBS_MAX_COUNT);
 });
-
-it('stores failures and renewal windows while the cluster is at feature level 5', async () => {
-  acme = new AcmeFixture(ca, 5);
-  acme.put();
-  ca.window = windowIn(DAY_MS);
-  refuse('new', problem(429, 'rateLimited'), 1);
-  await acme.after();
-  expect([acme.view()?.status, acme.view()?.advice]).toEqual(['failing', undefined]);
-  await acme.after(MINUTE_MS);
-  expect(Date.parse(acme.view()!.renewAt!)).toBeLessThanOrEqual(ca.window.end.getTime());
-});

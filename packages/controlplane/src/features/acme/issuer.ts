@@ -1,9 +1,9 @@
 /** The leader's ACME task. It finds the certificates that need work, and runs a few jobs at once. */
 import { RaftError } from '@flotilla/raft';
-import { errorText, FlotillaError, LEVEL_OF } from '@flotilla/shared';
+import { errorText, FlotillaError } from '@flotilla/shared';
 import { logFailure, type Logger } from '@flotilla/shared/runtime';
 import type { AcmeConfig } from '@flotilla/shared/schema';
-import { clusterLevel, type ReadonlyState, TEXT_MAX_CHARS } from '../../state-machine/index.ts';
+import { type ReadonlyState, TEXT_MAX_CHARS } from '../../state-machine/index.ts';
 import { Accounts } from './accounts.ts';
 import { AcmeClient } from './client.ts';
 import { ChallengeRecords } from './dns/challenge-records.ts';
@@ -193,8 +193,7 @@ export class Issuer {
     this.#checkRetries.set(issued, isRetry ? retries + 1 : 0);
     if (explanationUrl && explanationUrl !== row.explanationUrl)
       this.#options.log.info({ certificate: row.names[0], explanationUrl }, 'the CA explains its renewal window');
-    const hasDetails = explanationUrl !== undefined && clusterLevel(job.state()) >= LEVEL_OF.acmeDetails;
-    const details = hasDetails && { explanationUrl };
+    const details = explanationUrl !== undefined && { explanationUrl };
     await job.propose({ type: 'acme.schedule', id: job.id, issuedIndex: issued.index, ...schedule, ...details });
   }
 
@@ -220,8 +219,7 @@ export class Issuer {
         error instanceof AcmeError ? error.facts : { isTemporary: isLocal, retryAfterMs: 0, pauseMs: 0 };
       log.warn({ certificate, reason: fault }, 'cannot obtain a certificate');
       const row = state().acmeCertificates.get(id);
-      const hasDetails =
-        error instanceof AcmeError && row !== undefined && clusterLevel(state()) >= LEVEL_OF.acmeDetails;
+      const hasDetails = error instanceof AcmeError && row !== undefined;
       const details = hasDetails && { advice: adviceFor(error), delayMs: delayAfter(error, row, job.nowMs()) };
       const failure = { fault, keepsOrder: isTemporary, retryAfterMs, pauseMs, ...details };
       await propose({ type: 'acme.failed', id, attempt, ...failure });

@@ -5,7 +5,6 @@ import {
   type AppWriteResponse,
   type ErrorDetail,
   FlotillaError,
-  LEVEL_OF,
   rewordMessage,
   type WriteResponse,
 } from '@flotilla/shared';
@@ -24,7 +23,6 @@ import {
   examineDocument,
   guardOf,
   type GuardParameters,
-  needLevel,
   secretReader,
 } from '../configuration/index.ts';
 import { type DeltaRows, planDeltaRows, stateAfter } from '../configuration/state/index.ts';
@@ -75,7 +73,6 @@ export async function submitApps(exchange: Exchange, operation: Operation): Prom
   // Only a request that can replace the whole configuration may depend on its revision.
   if (createsOnly(request) || (headers['if-match'] !== undefined && routeOptions.url !== '/v1/apps'))
     throw new FlotillaError('BAD_REQUEST', 'an app has no ETag; use ifVersion instead of If-Match or If-None-Match');
-  await needLevel(host, LEVEL_OF.apps, 'apps');
   const { key, ...origin } = conditions(request, host, () => true);
   const envelope = { type: 'app.change', ...origin, request: fingerprint(request) } as const;
   // The log stores the refusal of an attempt under its key, so each needs its own. A client's key has no spaces.

@@ -1,12 +1,8 @@
 /** Collects the reports of all nodes on a backend, and decides whether it is idle or used. */
 import {
-  type ApiResponse,
-  type BackendHealth,
   type BackendUsage,
   errorText,
-  exclusionReason,
   isRunning,
-  LEVEL_OF,
   type MemberStatus,
   type NodeUsage,
   STALLED_REASON,
@@ -15,23 +11,20 @@ import { kernelPool } from '@flotilla/shared/schema';
 import { CONFIRM_TIMEOUT_MS, SERVED_SLACK_MS } from '../../limits.ts';
 import type { NodeServices } from '../../node/feature.ts';
 import type { Caller } from '../../rpc/delegated-call.ts';
-import { backendKey, clusterLevel, type ReadonlyState } from '../../state-machine/index.ts';
-import { supportedLevel } from '../../state/held-version.ts';
+import { backendKey, type ReadonlyState } from '../../state-machine/index.ts';
 import { memberCondition } from '../../state/members.ts';
 import { kernelServices } from '../steering/index.ts';
-import { type BackendRef, behind, ownUsage, rowsOf, unseen } from './own-usage.ts';
-
-type Get = (path: string) => Promise<unknown>;
+import { type BackendRef, ownUsage, rowsOf, unseen } from './own-usage.ts';
 
 export async function clusterUsage(node: NodeServices, ref: BackendRef, caller: Caller): Promise<BackendUsage> {
   const { api } = node;
   const host = api.host();
   await host.read('linearizable');
   const { state } = host;
-  const { index, revision } = state.meta;
+  const { index } = state.meta;
   const { pool, backend } = rowsOf(state, ref);
   const health = state.verdicts.get(backendKey(ref.pool, ref.name));
-  const reportOf = async ({ id, drain, ...release }: MemberStatus): Promise<NodeUsage> => {
+  const reportOf = async ({ id, drain }: MemberStatus): Promise<NodeUsage> => {
     if (id === api.nodeId) return ownUsage(node, ref, index);
     const condition = memberCondition(state, id);
     if (condition === 'stalled') {
@@ -42,10 +35,9 @@ export async function clusterUsage(node: NodeServices, ref: BackendRef, caller: 
     // One failed call does not show that a node has stopped serving, so only the cluster's decision counts.
     if (!isRunning(condition)) return unseen(id, 'dead', 'it has no contact with the cluster');
     const timeoutMs = CONFIRM_TIMEOUT_MS + SERVED_SLACK_MS;
-    const get: Get = (path) => api.callMember(id, { method: 'GET', path, caller, timeoutMs, keepAlive: true });
+    const path = `/v1/pools/${ref.pool}/backends/${ref.name}/usage/own?index=${index}`;
     try {
-      if (supportedLevel(release) < LEVEL_OF.backendUsage) return await olderNodeUsage(id, get, ref, revision);
-      return (await get(`/v1/pools/${ref.pool}/backends/${ref.name}/usage/own?index=${index}`)) as NodeUsage;
+      return (await api.callMember(id, { method: 'GET', path, caller, timeoutMs, keepAlive: true })) as NodeUsage;
     } catch (error) {
       return unseen(id, 'pending', errorText(error));
     }
@@ -73,7 +65,7 @@ export async function clusterUsage(node: NodeServices, ref: BackendRef, caller: 
     used: isEnabled && obstacles.length === 0,
     waitsFor: obstacles.join('; '),
     sticky: pool.affinity !== null,
-    checkedOnReturn: pool.health.protocol !== 'none' && clusterLevel(state) >= LEVEL_OF.backendUsage,
+    checkedOnReturn: pool.health.protocol !== 'none',
     othersInService: counts.length === 0 ? 0 : Math.min(...counts),
     nodes,
   };
@@ -94,22 +86,4 @@ function usesKernel(state: ReadonlyState, pool: string): boolean {
     const row = state.listeners.get(listener);
     return row !== undefined && kernelPool(row) === pool;
   });
-}
-
-/** Versions up to 0.5.0 provide the same facts, except for queued requests, through three other routes. */
-async function olderNodeUsage(node: string, get: Get, ref: BackendRef, revision: number): Promise<NodeUsage> {
-  const health = (await get(`/v1/health?pool=${ref.pool}`)) as ApiResponse<'GET /v1/health'>;
-  const { served } = (await get(`/v1/served?revision=${revision}`)) as ApiResponse<'GET /v1/served'>;
-  const own = health.items.find(({ backend }) => backend === ref.name);
-  if (!served || own === undefined) return behind(node);
-  const load = (await get('/v1/load')) as ApiResponse<'GET /v1/load'>;
-  const reasonOf = ({ state, weight = 1, verdict, avoidedHere }: BackendHealth): string =>
-    exclusionReason({ state, weight, verdict: avoidedHere ? 'down' : verdict });
-  return {
-    node,
-    status: 'seen',
-    reason: reasonOf(own),
-    open: load.items.find(({ pool, backend }) => pool === ref.pool && backend === ref.name)?.open ?? 0,
-    othersInService: health.items.filter((item) => item !== own && reasonOf(item) === '').length,
-  };
 }

@@ -6,7 +6,6 @@ import {
   errorText,
   FlotillaError,
   hasControlCharacters,
-  LEVEL_OF,
 } from '@flotilla/shared';
 import { closed } from '@flotilla/shared/schema';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
@@ -16,7 +15,6 @@ import { callerOf, ForceQuery, fresh, list, originOf, ReadQuery } from '../../ap
 import { routeGroup } from '../../api/route.ts';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import { CONFIRM_TIMEOUT_MS, SERVED_SLACK_MS } from '../../limits.ts';
-import { clusterLevel } from '../../state-machine/index.ts';
 import { blockWarnings, parseNetworks, refuseNodes, refuseRisky } from './checks.ts';
 import type { Enforcer } from './enforcer.ts';
 import { blockView, CURSOR_PATTERN, pageOfBlocks } from './list.ts';
@@ -124,10 +122,7 @@ async function lift(context: BlocksContext, request: FastifyRequest): Promise<Ap
 async function currentHost(context: ApiContext): Promise<ClusterHost> {
   const host = context.host();
   await host.read('linearizable');
-  if (clusterLevel(host.state) >= LEVEL_OF.blocks) return host;
-  throw new FlotillaError('CONFLICT', `blocks need feature level ${LEVEL_OF.blocks}; nothing was changed`, {
-    hint: "Upgrade all nodes and end any hold. Until then, add the address to the listener's `deny`.",
-  });
+  return host;
 }
 
 /** Waits until each node with listeners enforces the log entry `index`, and reports those that do not. */

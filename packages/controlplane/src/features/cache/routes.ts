@@ -1,5 +1,5 @@
 /** The API route that purges the cache of all nodes. */
-import { type ApiResponse, canonicalHost, FlotillaError, hasControlCharacters, LEVEL_OF } from '@flotilla/shared';
+import { type ApiResponse, canonicalHost, FlotillaError, hasControlCharacters } from '@flotilla/shared';
 import { widerHosts } from '@flotilla/shared/apps';
 import { closed } from '@flotilla/shared/schema';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
@@ -7,7 +7,6 @@ import type { ApiContext } from '../../api/context.ts';
 import { callerOf, originOf } from '../../api/exchange.ts';
 import { routeGroup } from '../../api/route.ts';
 import type { ReadonlyState } from '../../state-machine/index.ts';
-import { needLevel } from '../configuration/index.ts';
 import { PURGE_FIELDS } from './state/index.ts';
 import { routedSites } from './state/reads.ts';
 
@@ -29,7 +28,6 @@ async function purge(context: ApiContext, request: FastifyRequest): Promise<ApiR
     throw new FlotillaError('BAD_REQUEST', 'pathPrefix must begin with "/", and have no query or control characters');
   const cluster = context.host();
   await cluster.read('linearizable');
-  await needLevel(cluster, LEVEL_OF.cache, 'purges');
   const fields = { host, ...(pathPrefix !== '/' && { pathPrefix }) };
   const change = await cluster.propose({ type: 'cache.purge', ...fields, ...originOf(request) });
   const members = context.views.members().filter(({ witness }) => !witness);

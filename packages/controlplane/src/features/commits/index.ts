@@ -3,10 +3,9 @@
  * but a pipeline discards its checkout, so the next commit would mistake the previous one for the change of another user.
  * @dependsOn configuration
  */
-import { type AppliedCommit, LEVEL_OF } from '@flotilla/shared';
+import type { AppliedCommit } from '@flotilla/shared';
 import { routeGroup } from '../../api/route.ts';
 import type { Feature } from '../../node/feature.ts';
-import { needLevel } from '../configuration/index.ts';
 import { APPLIED_KEY, AppliedCommitInput } from './state/index.ts';
 
 export const commits: Feature = ({ api }) => ({
@@ -21,7 +20,6 @@ export const commits: Feature = ({ api }) => ({
       body: AppliedCommitInput,
       async handle(request) {
         const commit = request.body as AppliedCommit;
-        await needLevel(api.host(), LEVEL_OF.commitRecords, 'records of commits');
         await api.host().propose({ type: 'commit.record', commit });
         return { commit };
       },

@@ -1,10 +1,10 @@
 /** Lets the feature of apps judge a write by its effect on them, and commits it only if no app has changed since. */
-import { type AffectedApp, FlotillaError, LEVEL_OF } from '@flotilla/shared';
+import { type AffectedApp, FlotillaError } from '@flotilla/shared';
 import type { FastifyRequest } from 'fastify';
 import Type from 'typebox';
 import type { WriteParameters } from '../../api/exchange.ts';
 import type { ClusterHost, Draft } from '../../host/cluster-host.ts';
-import { clusterLevel, hasOutcome, type ReadonlyState } from '../../state-machine/index.ts';
+import { hasOutcome, type ReadonlyState } from '../../state-machine/index.ts';
 import { callHooks } from '../../state/feature.ts';
 import { APP_CHANGED } from './state/config-commands.ts';
 import type { ConfigCommand } from './state/plan-result.ts';
@@ -81,9 +81,8 @@ interface JudgedWrite<T> {
 
 /** Judges the write again if a change of an app overtakes it. */
 export async function commitJudged<T>(host: ClusterHost, { draft, first, judge, commit }: JudgedWrite<T>) {
-  const level = 'kind' in draft ? LEVEL_OF.appGate : LEVEL_OF.apps;
   // A rollback needs no decision, and a document with copies of apps has its own precondition.
-  const isConditional = draft.type !== 'config.rollback' && !('ifApps' in draft) && clusterLevel(host.state) >= level;
+  const isConditional = draft.type !== 'config.rollback' && !('ifApps' in draft);
   for (let attempt = 0; ; attempt++) {
     // The log stores the refusal of an attempt under its key, so each needs its own. A client's key has no spaces.
     const key = attempt === 0 || draft.key === undefined ? {} : { key: `${draft.key} ${attempt}` };

@@ -1,5 +1,5 @@
 /** Routes for the whole configuration: get, replace, schema, applied files, history and rollback. */
-import { FlotillaError, LEVEL_OF, type RevisionSummary } from '@flotilla/shared';
+import { FlotillaError, type RevisionSummary } from '@flotilla/shared';
 import {
   closed,
   ConfigSchema,
@@ -25,7 +25,7 @@ import { readConfigAt } from './state/history.ts';
 import { InputFileSchema } from './state/inputs.ts';
 import { diffOfRevision } from './state/preview.ts';
 import { readConfig, readHistory, redactConfig } from './state/reads.ts';
-import { type ConfigContext, needLevel } from './submit.ts';
+import type { ConfigContext } from './submit.ts';
 
 const RevisionParameters = closed({ revision: Type.Integer({ minimum: 0 }) });
 const RollbackBody = closed({
@@ -112,12 +112,7 @@ export function configRoutes(app: FastifyInstance, context: DocumentContext): vo
     querystring: withGuardParameters(ReplaceQuery),
     body: InputBody,
     bodyLimit: 2 * DOCUMENT_MAX_BYTES,
-    async handle(request, reply) {
-      await needLevel(context.host(), LEVEL_OF.storedInputs, 'stored inputs');
-      if ((request.body as Replacement).file?.branch !== undefined)
-        await needLevel(context.host(), LEVEL_OF.inputBranches, 'the branches of inputs');
-      return replace({ context, request, reply }, request.body as Replacement);
-    },
+    handle: (request, reply) => replace({ context, request, reply }, request.body as Replacement),
   });
   routes.read('GET /v1/config/inputs', {
     summary: 'List the applied files, newest first',
@@ -126,8 +121,8 @@ export function configRoutes(app: FastifyInstance, context: DocumentContext): vo
       const { id: wanted } = request.query as { id?: number };
       const rows = [...state.inputs.entries()].reverse();
       return {
-        isSupported: clusterLevel(state) >= LEVEL_OF.storedInputs,
-        storesBranches: clusterLevel(state) >= LEVEL_OF.inputBranches,
+        isSupported: true,
+        storesBranches: true,
         inputs: rows.map(([, { id, file, result, isEqual, isUndone }]) => ({ id, file, result, isEqual, isUndone })),
         ...(wanted !== undefined && { config: asFile(state, unpackInput(storedInput(state, wanted))) }),
       };

@@ -11,14 +11,13 @@
  *
  * `If-Match` alone does not show that the client knows of the apps, because `apply` sends it with every file, as YAML.
  */
-import { type AffectedApp, FlotillaError, LEVEL_OF } from '@flotilla/shared';
+import { type AffectedApp, FlotillaError } from '@flotilla/shared';
 import { withoutOwned } from '@flotilla/shared/apps';
 import { compact, ConfigSchema, ERRORS_MAX_COUNT } from '@flotilla/shared/schema';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { conditions, createsOnly, type WriteParameters } from '../../api/exchange.ts';
 import { hasLargeBody } from '../../api/long-work.ts';
 import type { Draft } from '../../host/cluster-host.ts';
-import { clusterLevel } from '../../state-machine/index.ts';
 import { refuseLargeInput } from './admission.ts';
 import { canonicalConfig } from './canonical.ts';
 import { withDefaults } from './current-defaults.ts';
@@ -247,20 +246,17 @@ export async function rollBack(exchange: Exchange, { revision, keep: words, exac
     const keeper = await context.loadAppKeeper();
     const { state } = host;
     const config = readRollback(state, command);
-    const isKnown = clusterLevel(state) >= LEVEL_OF.rollbackKeep;
     // The state machine reports the missing revision, or repeats the first result of the request.
-    if (config === undefined) return write(exchange, isKnown ? command : { type: command.type, revision });
-    // The log has no command for a partial rollback, so the history records a replacement.
-    const asReplacement = { type: 'config.replace', isRollback: true };
+    if (config === undefined) return write(exchange, command);
     if (keeper !== undefined && words?.includes('apps')) {
       const part = withoutOwned(config, keeper.ownedSince(state, revision));
       const { document, ifApps } = keeper.keepApps(state, compact(ConfigSchema, part));
-      return write(exchange, { ...asReplacement, document, ifApps });
+      // The log has no command for a partial rollback, so the history records a replacement.
+      return write(exchange, { type: 'config.replace', isRollback: true, document, ifApps });
     }
     const undone =
       keep.includes('states') && keeper?.undoneByRollback(state, config, revision, conditionsOf(exchange).author);
     const doubts = refuseDoubts(request, 'rollback', undone || []);
-    const draft = isKnown ? command : { ...asReplacement, document: compact(ConfigSchema, config) };
-    return withDoubts(await write(exchange, draft), doubts);
+    return withDoubts(await write(exchange, command), doubts);
   });
 }

@@ -1,8 +1,8 @@
 /** Turns the query parameters of a change, and the cluster's default, into the guard of its command. */
-import { FlotillaError, LEVEL_OF } from '@flotilla/shared';
+import { FlotillaError } from '@flotilla/shared';
 import { closed, GUARD_FIELDS, type GuardSettings, WATCH_MAX_MS, WATCH_MIN_MS } from '@flotilla/shared/schema';
 import Type, { type TObject } from 'typebox';
-import { clusterLevel, type ReadonlyState } from '../../state-machine/index.ts';
+import type { ReadonlyState } from '../../state-machine/index.ts';
 import { CHANGE_APPS } from './app-gate.ts';
 import { readSettings } from './state/reads.ts';
 
@@ -38,9 +38,7 @@ export function guardOf(state: ReadonlyState, query: GuardParameters, usesDefaul
     confirmWithinMs: query.confirmWithinMs,
     maxLatencyMs: query.maxLatencyMs ?? fallback?.maxLatencyMs,
     max4xxPercent: query.max4xxPercent ?? fallback?.max4xxPercent,
-    isDefault:
-      (fallback !== undefined && query.guardMs === undefined && clusterLevel(state) >= LEVEL_OF.defaultGuards) ||
-      undefined,
+    isDefault: (fallback !== undefined && query.guardMs === undefined) || undefined,
   };
   if (guard.watchMs === undefined && (guard.maxLatencyMs ?? guard.max4xxPercent) !== undefined)
     throw new FlotillaError('BAD_REQUEST', 'maxLatencyMs and max4xxPercent need guardMs; nothing was changed');

@@ -1,5 +1,4 @@
 /** Tests `?ifVersion=`, the condition on a single resource. */
-import { LEVEL_OF } from '@flotilla/shared';
 import { CERTIFICATE_ONE, CERTIFICATE_TWO } from '@flotilla/shared/testing';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { TestCluster, TestLog, type TestNode, type TestResponse, testToken } from '../../testing/index.ts';
@@ -82,11 +81,11 @@ it('rejects a malformed version, and still checks If-Match', async () => {
   expect(outcome(both)).toBe('412 REVISION_MISMATCH');
 });
 
-it('refuses the condition while a member is outdated, and hides the version of a secret from viewers', async () => {
+it('hides the version of a secret from viewers', async () => {
   const tokens = (['viewer', 'admin'] as const).map((role) => testToken(role, `token-of-the-${role}`));
-  const old = new TestCluster({ seedConfig, tokens, featureLevel: LEVEL_OF.ifVersion - 1 });
-  onTestFinished(() => old.close());
-  const [node] = (await old.start(1)) as [TestNode];
+  const withTokens = new TestCluster({ seedConfig, tokens });
+  onTestFinished(() => withTokens.close());
+  const [node] = (await withTokens.start(1)) as [TestNode];
   await node.whenReady();
   const as = (role: string) => ({ headers: { authorization: `Bearer token-of-the-${role}` } });
   const path = '/v1/secrets/one';
@@ -94,8 +93,8 @@ it('refuses the condition while a member is outdated, and hides the version of a
   const viewed = await node.request(path, as('viewer'));
   expect([viewed.status, viewed.headers[HEADER]]).toEqual([200, undefined]);
   const version = String((await node.request(path, as('admin'))).headers[HEADER]);
-  const { body } = await node.request(`${path}?ifVersion=${version}`, { ...as('admin'), method: 'DELETE' });
-  expect(body.error).toMatchObject({ code: 'CONFLICT', hint: 'Upgrade n1 first.' });
+  const { status } = await node.request(`${path}?ifVersion=${version}`, { ...as('admin'), method: 'DELETE' });
+  expect(status).toBe(200);
 });
 
 it('computes the same version as every other release, because replicas must agree on it', () => {

@@ -18,7 +18,7 @@ export { guardOf, type GuardParameters, withGuardParameters } from './guard-quer
 export { KEEP_PARAMETERS, keepCurrentValues, type KeptApps } from './keep.ts';
 export { refuseAddedLogins } from './login-decisions.ts';
 export { secretReader } from './planned-mistakes.ts';
-export { type ConfigContext, needGuardLevel, needLevel } from './submit.ts';
+export type { ConfigContext } from './submit.ts';
 export { hidesCertificate } from './unseen-upload.ts';
 
 export function configContext({ api, features }: Pick<NodeServices, 'api' | 'features'>): ConfigContext {

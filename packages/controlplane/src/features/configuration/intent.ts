@@ -2,11 +2,11 @@
  * Determines which certificates, secrets and backend states the author of a document meant to change. See
  * `state/keep-current.ts`.
  */
-import { type AppliedInput, type Config, isObject, LEVEL_OF, type SecretConfig } from '@flotilla/shared';
+import { type AppliedInput, type Config, isObject, type SecretConfig } from '@flotilla/shared';
 import { certificateDigest, certificateFacts } from '@flotilla/shared/runtime';
 import { KEPT_KEY } from '@flotilla/shared/schema';
 import type { Keyring } from '../../secrets/keyring.ts';
-import { backendKey, clusterLevel, type ReadonlyState } from '../../state-machine/index.ts';
+import { backendKey, type ReadonlyState } from '../../state-machine/index.ts';
 import type { HistoryRow, UndoRow } from '../../state/rows.ts';
 import { unpackInput } from './packed-input.ts';
 import type { Kept } from './state/commands.ts';
@@ -126,7 +126,6 @@ function currentValues(state: ReadonlyState, keyring: Keyring) {
 
 /** Returns the paths of the values for which a document must be stored as an input, so that their revert is noticed. */
 function adoptedValues(state: ReadonlyState, document: unknown, keyring: Keyring): string[] {
-  if (clusterLevel(state) < LEVEL_OF.storedInputs) return [];
   const current = currentValues(state, keyring);
   const adopted: string[] = [];
   const consider = (path: string, { past: { changes }, isAdopted }: CurrentValue): void => {

@@ -2,7 +2,7 @@
  * GET, PUT, PATCH and DELETE routes for individual listeners, routes, pools, backends, certificates and secrets. All
  * kinds share the same handlers, and the state machine validates the resources.
  */
-import { type ApiResponse, FlotillaError, isObject, KIND_OF, LEVEL_OF, LIST_NAMES } from '@flotilla/shared';
+import { type ApiResponse, FlotillaError, isObject, KIND_OF, LIST_NAMES } from '@flotilla/shared';
 import {
   BackendPatchSchema,
   BackendSchema,
@@ -28,7 +28,7 @@ import {
 } from '../../api/exchange.ts';
 import { etag } from '../../api/revision.ts';
 import { routeGroup } from '../../api/route.ts';
-import type { ClusterHost, Draft } from '../../host/cluster-host.ts';
+import type { Draft } from '../../host/cluster-host.ts';
 import { clusterLevel, type ReadonlyState } from '../../state-machine/index.ts';
 import { confirmState } from './backend-state.ts';
 import { canonicalResource } from './canonical.ts';
@@ -42,7 +42,7 @@ import { poolWithDefaults } from './state/pool-defaults.ts';
 import { readBackend, servedNames } from './state/reads.ts';
 import { nameOf, resourceVersion, VERSION_PATTERN } from './state/resource-version.ts';
 import { ambiguousKey, ROUTE_KEY_MAX_CHARS, routesWithKey } from './state/route-keys.ts';
-import { type ConfigContext, needLevel, submit, type WriteResult } from './submit.ts';
+import { type ConfigContext, submit, type WriteResult } from './submit.ts';
 
 type ResourcePath =
   | `/v1/${(typeof LIST_NAMES)[number]}/:name`
@@ -55,7 +55,6 @@ const before = Type.Optional(routeKey('Put the route before this one.'));
 const RouteParameters = closed({ listener: idParameter, name: routeKey('Its name, or its host if it has no name.') });
 const NameParameters = closed({ name: idParameter });
 const BackendParameters = closed({ pool: idParameter, name: idParameter });
-/** This is not a header, because older nodes would ignore it and write anyway. They reject unknown query parameters. */
 const ifVersion = Type.Optional(
   Type.String({
     pattern: VERSION_PATTERN,
@@ -220,15 +219,12 @@ function change(
   const host = context.host();
   const ref = refOf(route.kind, request);
   const exists = (): boolean => route.read(host.state, ref, clusterLevel(host.state)) !== undefined;
-  const absent = createsOnly(request) ? ifAbsent(host, ref, exists) : {};
+  // The state machine evaluates the condition, so only one of several concurrent creators succeeds.
+  const absent = createsOnly(request) ? { ifAbsent: true } : {};
   const full = { ...draft(ref), ...absent, ...conditions(request, host, exists) } as Draft;
   const { ifVersion: version } = request.query as { readonly ifVersion?: string };
   if (version !== undefined)
     return submitVersioned(context, { request, reply }, { ...full, ifVersion: version } as Draft);
-  if (route.kind === 'route')
-    return needLevel(host, LEVEL_OF.routeResources, 'writes of single routes').then(() =>
-      submit(context, request, reply, full),
-    );
   // Fast path: the command for weight and state has no content to check.
   if (full.type === 'backend.set' && (request.query as WriteParameters).dryRun !== true)
     return commit(context, request, reply, full);
@@ -243,19 +239,7 @@ async function submitVersioned(
   const host = context.host();
   // A dry run uses the state of this node, which may be behind the node that reported the version.
   if ((request.query as WriteParameters).dryRun === true) await host.read('linearizable');
-  await needLevel(host, LEVEL_OF.ifVersion, 'writes with ifVersion');
   return submit(context, request, reply, draft);
-}
-
-/**
- * Returns the precondition for a create-only write. The state machine evaluates it, so only one concurrent creator
- * succeeds. The first release does not support `ifAbsent`. While it is in the cluster, absence is checked here and the
- * revision must not change.
- */
-function ifAbsent(host: ClusterHost, ref: ResourceRef, exists: () => boolean): object {
-  if (clusterLevel(host.state) >= LEVEL_OF.ifAbsent) return { ifAbsent: true };
-  if (exists()) throw new FlotillaError('ALREADY_EXISTS', `${nameOf(ref)} already exists`);
-  return { ifMatch: host.revision };
 }
 
 function putDraft(state: ReadonlyState, ref: ResourceRef, body: Body): Draft {

@@ -1,9 +1,5 @@
-/**
- * Tests that a new route takes effect or is refused, also before the cluster has the feature level to place it, and that
- * every kind of change warns about a backend that it opens.
- */
+/** Tests that a new route takes effect, and that every kind of change warns about a backend that it opens. */
 import { expect, it } from 'vitest';
-import { LEVEL_OF } from '@flotilla/shared';
 import type { Draft } from '../../host/cluster-host.ts';
 import { TestLog } from '../../state-machine/testing/log.ts';
 import { accessWarnings, checkSingleRoute, plannedRouteWarnings, writtenRouteWarnings } from './route-warnings.ts';
@@ -15,8 +11,8 @@ const ADMIN = { match: { pathPrefix: '/admin' }, pool: 'api' };
 const BLOCK = { match: { host: 'shop.test', pathPrefix: '/admin' }, respond: { status: 403 } };
 const BLOCK_EVERYWHERE = { ...BLOCK, match: { pathPrefix: '/admin' } };
 
-function listenerWith(level: number, routes: readonly object[]) {
-  const log = new TestLog(level);
+function listenerWith(routes: readonly object[]) {
+  const log = new TestLog();
   log.join('n1');
   const document = { listeners: [{ name: 'web', port: 80, protocol: 'http', routes }], pools: [{ name: 'api' }] };
   expect(log.run({ type: 'config.replace', document })).toMatchObject({ ok: true });
@@ -29,30 +25,24 @@ function listenerWith(level: number, routes: readonly object[]) {
   };
 }
 
-const BEFORE_PLACEMENT = LEVEL_OF.routePlacement - 1;
-
 it.each([
-  ['a rule behind its site', [SITE], BLOCK, '?before=shop.test'],
-  ['a rule for all hosts behind a site', [SITE], BLOCK_EVERYWHERE, '?before=shop.test'],
-  ['a rule behind a named route', [{ ...ADMIN, name: 'admin' }], BLOCK, '?before=admin'],
-  ['a rule behind a route without a name or host', [ADMIN], BLOCK, 'whole configuration'],
+  ['a rule that would be hidden by its site', [SITE], BLOCK],
+  ['a rule for all hosts that would be hidden by a site', [SITE], BLOCK_EVERYWHERE],
+  ['a rule that would be hidden by a named route', [{ ...ADMIN, name: 'admin' }], BLOCK],
+  ['a rule that would be hidden by a route without a name or host', [ADMIN], BLOCK],
   [
-    'a rule behind a site whose host has several routes',
+    'a rule that would be hidden by a site whose host has several routes',
     [{ ...SITE, match: { ...SITE.match, path: '/' } }, SITE],
     BLOCK,
-    'whole configuration',
   ],
-])('refuses to append %s, and places it once the level allows', (_what, routes, added, remedy) => {
-  expect(() => listenerWith(BEFORE_PLACEMENT, routes)(added)).toThrow(
-    expect.objectContaining({ code: 'CONFLICT', hint: expect.stringContaining(remedy) }),
-  );
-  expect(listenerWith(LEVEL_OF.routePlacement, routes)(added)).toBe(routes.length - 1);
+])('finds an effective position for %s', (_what, routes, added) => {
+  expect(listenerWith(routes)(added)).toBe(routes.length - 1);
 });
 
 it('accepts a route with a position, its later changes, and a route that nothing hides', () => {
-  const put = listenerWith(BEFORE_PLACEMENT, [SITE]);
+  const put = listenerWith([SITE]);
   expect([put(BLOCK, { before: 'shop.test' }), put(BLOCK_EVERYWHERE)]).toEqual([0, 0]);
-  expect(listenerWith(BEFORE_PLACEMENT, [SITE])({ ...SITE, match: { host: 'blog.test' } })).toBe(1);
+  expect(listenerWith([SITE])({ ...SITE, match: { host: 'blog.test' } })).toBe(1);
 });
 
 const WWW = { match: { host: 'www.test' }, pool: 'api' };
@@ -81,7 +71,7 @@ it.each<[string, string, (revision: number) => object]>([
   ['a pool', 'listeners[0].routes[2]', () => put('pool', 'blog', { backends: [SHARED] })],
   ['a backend', 'listeners[0].routes[2]', () => put('backend', 'b1', SHARED, { pool: 'blog' })],
 ])('warns in the dry run and the write of %s that opens a backend, despite later writes', (_what, path, draftOf) => {
-  const log = new TestLog(LEVEL_OF.routePlacement);
+  const log = new TestLog();
   log.join('n1');
   const write = (draft: object): number => {
     expect(log.run(draft as Draft)).toMatchObject({ ok: true, changed: true });
@@ -101,7 +91,7 @@ it.each<[string, string, (revision: number) => object]>([
 });
 
 it('warns of a pool that lists an address which a protected pool has found through DNS', () => {
-  const log = new TestLog(LEVEL_OF.routePlacement);
+  const log = new TestLog();
   log.join('n1');
   const { listeners, pools } = documentWith();
   const found = { name: 'api', discover: { name: 'api.test', port: 80 } };

@@ -1,12 +1,10 @@
 /** Reports hidden routes and lost access rules for dry runs and writes. This runs outside the state machine. */
 import {
-  effectivePosition,
   type ErrorDetail,
   FlotillaError,
   isForOtherHost,
   isObject,
   isProtected,
-  LEVEL_OF,
   mayOverlap,
   requestSet,
 } from '@flotilla/shared';
@@ -18,8 +16,7 @@ import {
   routeFindings,
 } from '@flotilla/shared/runtime';
 import type { Draft } from '../../host/cluster-host.ts';
-import { clusterLevel, type ReadonlyState } from '../../state-machine/index.ts';
-import { heldHint } from '../../state/held-version.ts';
+import type { ReadonlyState } from '../../state-machine/index.ts';
 import type { UndoRow } from '../../state/rows.ts';
 import { backendKey } from '../../state/state.ts';
 import type { ResourcePut } from './state/commands.ts';
@@ -27,7 +24,6 @@ import { planConfigCommand } from './state/config-commands.ts';
 import { backendIds } from './state/found-backends.ts';
 import type { ConfigPlan } from './state/plan-result.ts';
 import { poolsIn } from './state/planned-state.ts';
-import { keyOfRoute, routesWithKey } from './state/route-keys.ts';
 import type { StoredRoute } from './state/tables.ts';
 
 /** The rows by which a configuration differs from the state: a plan, or the undo record of a revision. */
@@ -110,14 +106,10 @@ function relativeTo(draft: Draft, { listeners }: AccessView, warnings: readonly 
   return warnings.map(({ path, message }) => ({ path: path.replace(prefix, ''), message }));
 }
 
-/**
- * Throws if the client left the position of a new route open, and the route would not take effect, or only by removing
- * protection.
- */
+/** Throws if the client left the position of a new route open, and the route would take requests from a protected one. */
 export function checkSingleRoute(state: ReadonlyState, draft: Draft, force: boolean): void {
   if (draft.type !== 'resource.put' || draft.kind !== 'route' || draft.before !== undefined) return;
   const command = { v: 1, ...draft } as ResourcePut;
-  if (clusterLevel(state) < LEVEL_OF.routePlacement) refuseHiddenRoute(state, command);
   const previous = state.listeners.get(draft.listener ?? '');
   if (force || previous === undefined || !mayOverlapRule(previous.routes, command)) return;
   const planned = planConfigCommand(state, command);
@@ -132,31 +124,6 @@ export function checkSingleRoute(state: ReadonlyState, draft: Draft, force: bool
     details,
     hint: 'Give the new route an access filter too. If it is meant to be open, add ?force=true.',
   });
-}
-
-/** Until the cluster can place a new route, it goes after all but a default route, even if one takes its requests. */
-function refuseHiddenRoute(state: ReadonlyState, command: ResourcePut): void {
-  const { listener = '', name } = command;
-  if (routesWithKey(state, command).length > 0) return;
-  const planned = planConfigCommand(state, command);
-  const routes = (planned.ok && planned.plan.listeners[listener]?.routes) || [];
-  const added = routes.find((route) => keyOfRoute(route) === name);
-  if (added === undefined) return;
-  const earlier = routes.slice(0, routes.indexOf(added));
-  const at = effectivePosition(earlier, added);
-  const hider = earlier[at];
-  if (hider === undefined) return;
-  const key = keyOfRoute(hider);
-  const isAddressable = key !== null && routesWithKey(state, { ...command, name: key }).length === 1;
-  const remedy = isAddressable ? `Add ?before=${key}.` : 'Put it ahead of that route in the whole configuration.';
-  const upgrade = heldHint(state) ?? 'The cluster chooses the position itself once all members are upgraded.';
-  throw new FlotillaError(
-    'CONFLICT',
-    `route ${name} would come after routes[${at}], which takes its requests; nothing was changed`,
-    {
-      hint: `${remedy} ${upgrade}`,
-    },
-  );
 }
 
 /** Few of thousands of routes overlap a protected one, and planning the others for the analysis would double their cost. */

@@ -184,22 +184,6 @@ it('limits the size of a secret before encryption, and re-encrypts the largest o
   expect(served()?.['large'] === largest).toBe(true);
 });
 
-it('requires feature level 5, and is invisible below it', async () => {
-  const older = new TestCluster({ featureLevel: 4 });
-  onTestFinished(() => older.close());
-  const [member] = (await older.start(1)) as [TestNode];
-  await member.whenReady();
-  for (const [path, body] of [
-    ['/v1/secrets/one', { value: MARK }],
-    ['/v1/config', { secrets: [{ name: 'one', value: MARK }] }],
-  ] as const) {
-    const response = await member.request(path, { method: 'PUT', body });
-    expect([response.status, response.body.error.message]).toEqual([409, expect.stringContaining('feature level 5')]);
-  }
-  expect((await member.request('/v1/config')).body).not.toHaveProperty('secrets');
-  expect((await member.request('/v1/backup')).body.tables).not.toHaveProperty('secrets');
-});
-
 function stateWith(document: object) {
   const log = new TestLog();
   log.join('n1');

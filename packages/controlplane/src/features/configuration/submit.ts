@@ -2,7 +2,7 @@
  * Commits or previews a change that arrives through the API. Besides admission, it checks what depends on the members:
  * their names, plug-ins and ports. These can change afterwards, so `force` overrides them.
  */
-import { type DryRunResponse, type ErrorDetail, FlotillaError, LEVEL_OF, type WriteResponse } from '@flotilla/shared';
+import type { DryRunResponse, ErrorDetail, WriteResponse } from '@flotilla/shared';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { ApiContext } from '../../api/context.ts';
 import { commit, refuseTakenPorts, takenPorts, type Serialized, type WriteParameters } from '../../api/exchange.ts';
@@ -10,7 +10,6 @@ import { hasLargeBody } from '../../api/long-work.ts';
 import type { ClusterHost, Draft } from '../../host/cluster-host.ts';
 import { sealDraft } from '../../secrets/seal-draft.ts';
 import { clusterLevel } from '../../state-machine/index.ts';
-import { heldHint } from '../../state/held-version.ts';
 import { admit, preview } from './admission.ts';
 import { commitJudged, type GateContext, type Intention, judgeWrite } from './app-gate.ts';
 import { checkBgpNodes } from './bgp-checks.ts';
@@ -62,7 +61,6 @@ export async function submit(
     request.query as GuardParameters,
     !isRollback && !['config.rollback', 'backend.set'].includes(given.type),
   );
-  if (guard !== null) await needGuardLevel(host);
   if (!isRollback) checkLoginDecisions(host.state, given);
   if (dryRun === true) {
     const result = await preview(host, context.sealing, given);
@@ -75,7 +73,7 @@ export async function submit(
     return { ...result, warnings, ...(affectedApps.length > 0 && { affectedApps }) };
   }
   const ahead = findUnsupportedFields(host.state, { v: 1, ...given } as ConfigCommand);
-  // A new cluster starts at the lowest feature level, which is raised once all members have reported theirs.
+  // The last member may just have been upgraded, in which case the leader is about to raise the level.
   if (ahead?.isSoon === true && ahead.isAll) await whenLevel(host, ahead.level);
   const isLarge = given.type === 'config.replace' && hasLargeBody(request);
   const { draft, plan } = await admit(host, context.sealing, given, isLarge);
@@ -85,7 +83,7 @@ export async function submit(
   await refuseTakenPorts(context, request, draft);
   const judge = (key = {}) => judgeWrite(context, request, { ...draft, ...key }, { isReplacement });
   const first = await judge();
-  const isPartial = isLarge && plan !== null && clusterLevel(host.state) >= LEVEL_OF.partialDocuments;
+  const isPartial = isLarge && plan !== null;
   const last = isPartial && draft.type === 'config.replace' ? await commitInSteps(host, draft, plan) : draft;
   checkSingleRoute(host.state, draft, force);
   const { written, affectedApps } = await commitJudged(host, {
@@ -105,21 +103,6 @@ export async function submit(
     ...(warnings.length > 0 && { warnings }),
     ...(affectedApps.length > 0 && { affectedApps }),
   });
-}
-
-/** Throws unless all members support guards. */
-export const needGuardLevel = (host: ClusterHost): Promise<void> => needLevel(host, LEVEL_OF.guards, 'guards');
-
-/** Throws unless all members support the level. `features` names what needs it, in the plural. */
-export async function needLevel(host: ClusterHost, level: number, features: string): Promise<void> {
-  if (clusterLevel(host.state) >= level) return;
-  const behind = [...host.state.members.entries()].flatMap(([id, row]) => (row.featureLevel < level ? id : []));
-  if (behind.length === 0) await whenLevel(host, level);
-  if (clusterLevel(host.state) < level)
-    throw new FlotillaError('CONFLICT', `${features} need feature level ${level}; nothing was changed`, {
-      hint:
-        heldHint(host.state) ?? (behind.length === 0 ? 'Retry in a moment.' : `Upgrade ${behind.join(', ')} first.`),
-    });
 }
 
 /** Resolves when the cluster has the level, or after `LEVEL_WAIT_MS`. */

@@ -1,13 +1,10 @@
 /** Collects the credential reports of all members, including those that are down. */
-import { setTimeout as sleep } from 'node:timers/promises';
 import { STORE_REPLICA } from '@flotilla/raft';
 import { errorText, FlotillaError } from '@flotilla/shared';
 import { type ClusterHost, nameOf, replicasOf } from '../../host/cluster-host.ts';
-import { LIVENESS_CHECK_MS, PROPOSAL_TIMEOUT_MS } from '../../limits.ts';
 import type { NodeServices } from '../../node/feature.ts';
 import type { Caller } from '../../rpc/delegated-call.ts';
 import { joinNodeErrors } from '../../rpc/node-errors.ts';
-import { clusterLevel, commandLevel } from '../../state-machine/index.ts';
 import type { NodeCredentials } from './fingerprints.ts';
 
 /** No token has this actor, so a request with it was not merely forwarded for a client. */
@@ -55,9 +52,6 @@ export function surveyOf(
 
 function failureOf(host: ClusterHost, id: string, error: unknown, isRunning: boolean): Survey['failures'][number] {
   const code = error instanceof FlotillaError ? error.code : null;
-  const row = host.state.members.get(id);
-  if (row !== undefined && row.featureLevel < commandLevel('credentials.report'))
-    return { id, message: 'runs an older version; upgrade it', isTemporary: false };
   if (code === 'UNREACHABLE') {
     // Removing a member is a change, which needs a quorum.
     const removal = host.status().quorum ? `, or run: flotilla members remove ${id}` : '';
@@ -80,20 +74,9 @@ export function allReports({ reports, failures }: Survey): readonly NodeCredenti
   });
 }
 
-/** Returns the host once it has all committed entries. Throws if a member is too old to report its credentials. */
+/** Returns the host once it has all committed entries. */
 export async function currentHost({ gate }: NodeServices): Promise<ClusterHost> {
   const host = gate.host();
   await host.read('linearizable');
-  const level = commandLevel('credentials.report');
-  // A new cluster raises its level moments after it has started.
-  for (let waitedMs = 0; clusterLevel(host.state) < level; waitedMs += LIVENESS_CHECK_MS) {
-    const behind = [...host.state.members.entries()].flatMap(([id, row]) => (row.featureLevel < level ? id : []));
-    if (behind.length > 0)
-      throw new FlotillaError('CONFLICT', `${behind.join(', ')} cannot confirm credentials yet`, {
-        hint: 'Finish the upgrade first.',
-      });
-    if (waitedMs > PROPOSAL_TIMEOUT_MS) throw new FlotillaError('NO_LEADER', 'the cluster is still starting');
-    await sleep(LIVENESS_CHECK_MS);
-  }
   return host;
 }

@@ -6,7 +6,6 @@ import { readTextFile } from '@flotilla/shared/runtime';
 import { type ClusterHost, nameOf } from '../../host/cluster-host.ts';
 import type { NodeServices } from '../../node/feature.ts';
 import type { Credentials, CredentialSource, SettingsOnDisk } from '../../ports.ts';
-import { clusterLevel, commandLevel } from '../../state-machine/index.ts';
 import { archive } from './archives.ts';
 import { readOnlyReason, removeLeftovers, replaceFile } from './files.ts';
 import { fingerprintsOf, type NodeCredentials } from './fingerprints.ts';
@@ -55,7 +54,7 @@ export class OwnCredentials {
   /** Replicates which encryption keys this node has, and whether its latest reload failed. */
   async publish(host: ClusterHost): Promise<void> {
     const { state, nodeId: id } = host;
-    if (clusterLevel(state) < commandLevel('credentials.report') || !state.members.has(id)) return;
+    if (!state.members.has(id)) return;
     const reloadError = (this.#node.credentials.current.reloadError ?? '')
       .slice(0, RELOAD_ERROR_MAX_CHARS)
       .toWellFormed();

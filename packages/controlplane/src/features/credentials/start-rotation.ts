@@ -54,7 +54,7 @@ export async function startRotation(
       hint: 'Or end it with: flotilla rotate --abort',
     });
   const wasExternal = unfinished !== undefined && isExternal(unfinished);
-  // A machine joins through an external store or an older member unchecked. Starting over would give it the credentials.
+  // A machine joins through an external store unchecked. Starting over would give it the credentials.
   const joined = wasExternal ? undefined : replicas.find((replica) => unfinished?.replicas.includes(replica) === false);
   if (joined !== undefined)
     throw new FlotillaError('CONFLICT', `${nameOf(joined)} was added or replaced during the rotation`, {

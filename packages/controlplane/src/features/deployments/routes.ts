@@ -1,5 +1,5 @@
 /** The API routes with which `flotilla deploy` keeps its record, and with which others read it. */
-import { type Deployment, FlotillaError, LEVEL_OF } from '@flotilla/shared';
+import { type Deployment, FlotillaError } from '@flotilla/shared';
 import { closed } from '@flotilla/shared/schema';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import Type from 'typebox';
@@ -8,7 +8,6 @@ import { conditions, fresh, idParameter, list, ReadQuery } from '../../api/excha
 import { routeGroup } from '../../api/route.ts';
 import type { ClusterHost, Draft } from '../../host/cluster-host.ts';
 import { backendKey, type ReadonlyState } from '../../state-machine/index.ts';
-import { needLevel } from '../configuration/index.ts';
 import { failedDeployments } from './findings.ts';
 import { BackendSchema, EndSchema, StartSchema } from './state/commands.ts';
 import { idOf, openRows, releasesWhere, viewOf } from './state/reads.ts';
@@ -33,7 +32,6 @@ export function deploymentRoutes(app: FastifyInstance, context: ApiContext): voi
   const params = closed({ name: idParameter });
   const propose = async (request: FastifyRequest, command: object) => {
     const host = context.host();
-    await needLevel(host, LEVEL_OF.deployments, 'records of deployments');
     const { ifMatch: _ifMatch, ...origin } = conditions(request, host, () => true);
     return host.propose({ ...(request.body as object), ...command, ...origin } as Draft);
   };

@@ -1,8 +1,6 @@
 /** DNS discovery in a cluster: all nodes have the same backends, even if the DNS server or the leader fails. */
 import { NameServer, waitFor } from '@flotilla/shared/testing';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { FEATURE_LEVEL } from '../../limits.ts';
-import { commandLevel } from '../../state-machine/index.ts';
 import { TestCluster, type TestNode } from '../../testing/index.ts';
 
 let server: NameServer;
@@ -88,21 +86,6 @@ it('applies removeAfterMs to a missing address after a leader change', async () 
   server.set('pods.test', hosts(2, 3));
   await cluster.restart(await cluster.leader());
   await whenAllHave(1, 2, 3);
-});
-
-it('rejects DNS discovery until the last node is upgraded', async () => {
-  cluster = new TestCluster({ featureLevel: commandLevel('discovery.put') - 1 });
-  server.set('pods.test', hosts(1));
-  const [old, last] = (await cluster.start(2)) as [TestNode, TestNode];
-  await Promise.all([old.whenReady(), last.whenReady()]);
-  const first = await cluster.restart(old, { featureLevel: FEATURE_LEVEL });
-  await first.whenReady();
-  const put = () => first.request('/v1/config', { method: 'PUT', body: documentWith({}) });
-  const refused = await put();
-  expect([refused.status, refused.body.error.details[0].path]).toEqual([409, 'pools[0].discover']);
-  await (await cluster.restart(last, { featureLevel: FEATURE_LEVEL })).whenReady();
-  await waitFor('the feature level to rise', async () => (await put()).status === 200);
-  await whenAllHave(1);
 });
 
 it('keeps the last backends while the DNS server is unresponsive, even across a full cluster restart', async () => {

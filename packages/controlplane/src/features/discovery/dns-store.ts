@@ -1,8 +1,8 @@
-/** Stores the results of the DNS provider with `discovery.put`, which clusters below feature level 5 also understand. */
-import { errorText, LEVEL_OF } from '@flotilla/shared';
+/** Stores the results of the DNS provider with `discovery.put`. */
+import { errorText } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../../host/cluster-host.ts';
-import { backendKey, clusterLevel, commandLevel, type ReadonlyState } from '../../state-machine/index.ts';
+import { backendKey, type ReadonlyState } from '../../state-machine/index.ts';
 import { readDiscover } from '../configuration/state/index.ts';
 import type { Batch, ResourceStore } from '../providers/index.ts';
 import { NAME_ERROR_AFTER_MS } from './limits.ts';
@@ -22,7 +22,6 @@ export interface DnsResult {
 }
 
 export class DnsStore implements ResourceStore<DnsResult> {
-  readonly level = commandLevel('discovery.put');
   readonly #host: Pick<ClusterHost, 'state' | 'proposeAsLeader'>;
   readonly #log: Logger;
   /** By pool, since when the state machine has been rejecting its backends. */
@@ -69,7 +68,7 @@ export class DnsStore implements ResourceStore<DnsResult> {
   }
 
   #absence({ absenceMs }: DnsResult): { absenceMs?: number } {
-    return absenceMs > 0 && clusterLevel(this.#host.state) >= LEVEL_OF.discoveredSubsets ? { absenceMs } : {};
+    return absenceMs > 0 ? { absenceMs } : {};
   }
 
   async #putBackends(result: DnsResult): Promise<void> {

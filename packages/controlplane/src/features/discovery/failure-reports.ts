@@ -2,10 +2,10 @@
  * Tells the leader about each failure that this node sees at a discovered backend. The replicated state has only repeated
  * failures, and an address can pass to another service between two health checks.
  */
-import { type AccessRecord, LEVEL_OF, type OutcomeName } from '@flotilla/shared';
+import type { AccessRecord, OutcomeName } from '@flotilla/shared';
 import { type ClusterHost, nameOf } from '../../host/cluster-host.ts';
 import type { PeerChannel, PeerLinks } from '../../rpc/peer-links.ts';
-import { backendKey, type BackendKey, clusterLevel } from '../../state-machine/index.ts';
+import { backendKey, type BackendKey } from '../../state-machine/index.ts';
 import { FAILURE_LOOKUP_PAUSE_MS } from './limits.ts';
 
 export interface FailureReport extends BackendKey {
@@ -43,8 +43,7 @@ export class FailureReports {
   connect(): void {
     const { state, nodeId } = this.#host;
     const leader = this.#leader;
-    const isNeeded = state.discoveries.size > 0 && clusterLevel(state) >= LEVEL_OF.discoveryFailures;
-    if (!isNeeded || leader === null) this.#channel.connect([]);
+    if (state.discoveries.size === 0 || leader === null) this.#channel.connect([]);
     else this.#channel.connect(leader === nodeId ? [...state.members.keys()] : [leader]);
   }
 

@@ -8,12 +8,11 @@ export const dockerProvider: ProviderDefinition = {
   name: 'docker',
   scope: 'node',
   isEnabled: ({ dockerSocket = null }) => dockerSocket !== null,
-  async load({ settings, level }) {
+  async load({ settings }) {
     const { DockerProvider } = await import('./provider.ts');
     return new DockerProvider({
       socketPath: settings.dockerSocket ?? '',
       hostAddress: settings.dockerAddress ?? null,
-      level,
     });
   },
 };

@@ -18,8 +18,6 @@ export interface DockerOptions {
   readonly socketPath: string;
   /** The address at which all nodes reach the published ports, or null to use the addresses of the containers. */
   readonly hostAddress: string | null;
-  /** Returns the feature level of the cluster. */
-  readonly level?: () => number;
   readonly timing?: typeof TIMING;
 }
 
@@ -27,14 +25,13 @@ export class DockerProvider implements Provider {
   readonly #options: DockerOptions;
   readonly #timing: typeof TIMING;
   readonly #changed = new Wakeup();
-  readonly #translator: Translator;
+  readonly #translator = new Translator();
   readonly #inventory: Inventory;
   #error: Failure | null = null;
 
   constructor(options: DockerOptions) {
     this.#options = options;
     this.#timing = options.timing ?? TIMING;
-    this.#translator = new Translator(options.level);
     const engine = new Engine(options.socketPath, this.#timing.requestTimeoutMs);
     this.#inventory = new Inventory(engine, () => this.#changed.notify());
   }

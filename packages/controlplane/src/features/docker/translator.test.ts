@@ -1,7 +1,6 @@
 /** The translation of containers: labels, addresses, the order of routes, and pools without containers. */
 import { BRIDGE_TAG, machineId } from '../providers/index.ts';
 import { describe, expect, it } from 'vitest';
-import { LEVEL_OF } from '@flotilla/shared';
 import type { Resource } from '../providers/state/resources.ts';
 import type { ContainerSummary } from './engine.ts';
 import { container, endpointsIn } from './testing/containers.ts';
@@ -154,12 +153,6 @@ describe('labels of containers', () => {
   ])('gives the health check of the labels %j the host %s', (labels, host) => {
     const [pool] = translate([container(2, labels)]).resources;
     expect(pool?.kind === 'pool' && pool.value.health?.host).toBe(host);
-  });
-
-  it('defines a pool as the previous release does until all nodes are upgraded', () => {
-    const translator = new Translator(() => LEVEL_OF.labelCheckHosts - 1);
-    const [pool] = translate([container(2, { health: '/up', host: 'shop.test' })], { translator }).resources;
-    expect(pool?.value).toEqual({ health: { protocol: 'http', path: '/up', intervalMs: 2_000 } });
   });
 
   it.each<[Labels, object]>([

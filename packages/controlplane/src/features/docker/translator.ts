@@ -1,5 +1,4 @@
 /** Turns the containers of one engine into pools, endpoints and routes. */
-import { FEATURE_LEVEL, LEVEL_OF } from '@flotilla/shared';
 import { BRIDGE_TAG, machineId, resourceName } from '../providers/index.ts';
 import type { Endpoint, Problem, Resource } from '../providers/state/index.ts';
 import { addressOf, checkProject, type ContainerAddress, type Host } from './address.ts';
@@ -32,12 +31,6 @@ interface Service {
 export class Translator {
   /** The result of the previous call, by pool. */
   #services = new Map<string, Service>();
-  readonly #level: () => number;
-
-  /** `level` returns the feature level of the cluster. */
-  constructor(level = (): number => FEATURE_LEVEL) {
-    this.#level = level;
-  }
 
   translate(containers: readonly Container[], host: Host, nowMs: number): Translation {
     const services = new Map<string, Service>();
@@ -59,11 +52,7 @@ export class Translator {
       .slice(0, EMPTY_POOLS_MAX_COUNT);
     for (const [pool, service] of emptied) services.set(pool, { ...service, isRunning: false, endpoints: new Map() });
     this.#services = services;
-    // The cluster rejects a pool that this node defines differently from an older one.
-    const namesHosts = this.#level() >= LEVEL_OF.labelCheckHosts;
-    const resources = [...services].flatMap(([pool, service]) =>
-      resourcesOf(pool, namesHosts ? withCheckHost(service) : service),
-    );
+    const resources = [...services].flatMap(([pool, service]) => resourcesOf(pool, withCheckHost(service)));
     return { resources: [...resources, ...refusals.values()], problems };
   }
 }

@@ -5,7 +5,6 @@ import type { RequestOrigin } from '../../api/exchange.ts';
 import { type ClusterHost, nameOf, replicasOf } from '../../host/cluster-host.ts';
 import type { NodeServices } from '../../node/feature.ts';
 import type { Authority } from '../../ports.ts';
-import { clusterLevel, commandLevel } from '../../state-machine/index.ts';
 import { readArchives } from '../credentials/index.ts';
 import { latestRotation, unfinishedRotation, unfinishedText } from '../credentials/state/index.ts';
 
@@ -90,14 +89,7 @@ function authorityOf({ credentials, links }: NodeServices): Authority {
 async function currentHost({ gate }: NodeServices): Promise<ClusterHost> {
   const host = gate.host();
   await host.read('linearizable');
-  const level = commandLevel('join-token.create');
-  if (clusterLevel(host.state) >= level) return host;
-  const behind = [...host.state.members.entries()].flatMap(([id, row]) => (row.featureLevel < level ? id : []));
-  // A new cluster raises its level moments after it has started, and clients retry this error.
-  if (behind.length === 0) throw new FlotillaError('NO_LEADER', 'the cluster is still starting');
-  throw new FlotillaError('CONFLICT', `join tokens need feature level ${level}`, {
-    hint: `Upgrade ${behind.join(', ')} first.`,
-  });
+  return host;
 }
 
 /** `flotilla init` prints a token before the node runs, so the hash of that token arrives through the settings. */

@@ -23,7 +23,7 @@ test('adds the details to the signals of a guard', () => {
   expect(errorsIn(row, true)[0]).toBe(5);
 });
 
-test('sends and reads the rows of 0.4.0', () => {
+test('sends the totals of a route apart from its details, and reads them alone', () => {
   const routes = { 'web/a': [50, 1, 0, 0, 9, 0, ...new Uint32Array(16), 7] };
   expect(report.routes).toEqual(routes);
   expect(errorsIn(joinDetails({ routes })['web/a']!)).toEqual([1, 0, 7, 7]);

@@ -49,7 +49,7 @@ function routeRows({ keys, counts }: RouteCounts): Record<'routes' | 'details', 
       (count, at) => count + (rows[key]?.[at] ?? 0),
     );
     rows[key] = row.slice(0, row.findLastIndex((count) => count > 0) + 1);
-    // Older nodes send no count of tested requests, so it is sent as a difference, which they leave at zero.
+    // The count of tested requests is sent as a difference, which is usually zero.
     const added = [...DETAILS.map(of), of('requests') - of('tested')];
     details[key] = added.map((count, at) => count + (details[key]?.[at] ?? 0));
   }

@@ -1,5 +1,5 @@
 /** The API routes that show, confirm and abort guarded changes, and start shifts. */
-import { FlotillaError, type Guard, LEVEL_OF, type NodeReports, routeId } from '@flotilla/shared';
+import { FlotillaError, type Guard, type NodeReports, routeId } from '@flotilla/shared';
 import { closed } from '@flotilla/shared/schema';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import Type from 'typebox';
@@ -7,13 +7,7 @@ import { conditions, fresh, list, NoQuery } from '../../api/exchange.ts';
 import { routeGroup } from '../../api/route.ts';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import type { NodeServices } from '../../node/feature.ts';
-import {
-  guardOf,
-  type GuardParameters,
-  needGuardLevel,
-  needLevel,
-  withGuardParameters,
-} from '../configuration/index.ts';
+import { guardOf, type GuardParameters, withGuardParameters } from '../configuration/index.ts';
 import { compiledRoute } from '../configuration/state/index.ts';
 import { lostFailover } from '../sites/index.ts';
 import { type ShiftRequest, ShiftSchema } from './state/commands.ts';
@@ -57,7 +51,6 @@ export function guardRoutes(
       params,
       async handle(request) {
         const host = context.host();
-        await needGuardLevel(host);
         const { ifMatch: _ifMatch, ...origin } = conditions(request, host, () => true);
         await host.propose({ type: `guard.${action}`, revision: revisionOf(request), ...origin });
         return readGuard(host, revisionOf(request));
@@ -75,10 +68,8 @@ export function guardRoutes(
           'BAD_REQUEST',
           'a shift needs guardMs, the time of each step, and cannot have confirmWithinMs',
         );
-      await needGuardLevel(host);
       const { ifMatch: _ifMatch, ...origin } = conditions(request, host, () => true);
       const body = request.body as ShiftRequest;
-      if (body.accept !== undefined) await needLevel(host, LEVEL_OF.deployments, 'accepted changes of a shift');
       await checkFailover(host, links, body);
       const { index, changed } = await host.propose({ type: 'guard.shift', ...body, guard, ...origin });
       return readGuard(host, changed ? index : (latestShift(host.state, body)?.revision ?? index));

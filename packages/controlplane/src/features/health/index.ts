@@ -5,9 +5,7 @@
  */
 import { EventEmitter } from 'node:events';
 import { isDeepStrictEqual } from 'node:util';
-import { LEVEL_OF } from '@flotilla/shared';
 import { logFailure, type Logger } from '@flotilla/shared/runtime';
-import { nameOf } from '../../host/cluster-host.ts';
 import type { Feature, NodeServices } from '../../node/feature.ts';
 import { findingOf } from '../../node/finding.ts';
 import type { Member } from '../../node/member.ts';
@@ -134,7 +132,7 @@ export function healthWith(node: NodeServices, runProbe: typeof probe): ReturnTy
           reportKinds();
           if (isReportDue(member, plan)) observer.hurry();
           machines.setScope(plan.needsAllResults);
-          if (!overlay.isIdle || machines.isDisputed || !canCommitVerdicts(member)) updates.request();
+          if (!overlay.isIdle || machines.isDisputed || member.work.condition !== 'working') updates.request();
           machines.reconcile();
         },
         close() {
@@ -242,7 +240,7 @@ function overlayUpdates(overlay: Overlay, member: Member): { request(): void; cl
     member.feed.flush();
     const startMs = performance.now();
     const isOverdue = ['stalled', 'blocked'].includes(member.work.condition);
-    overlay.update(member.host.state, canCommitVerdicts(member), startMs, isOverdue);
+    overlay.update(member.host.state, member.work.condition === 'working', startMs, isOverdue);
     const endMs = performance.now();
     restUntilMs = endMs + Math.min((endMs - startMs) * OVERLAY_REST_RATIO, OVERLAY_REST_MAX_MS);
   };
@@ -261,14 +259,4 @@ function machineWarnings({ machines }: ReadonlyState): string[] {
   const [first, ...others] = [...machines.entries()].filter(([, { verdict }]) => verdict === 'down');
   const more = others.length > 0 ? ` (and ${others.length} more; see flotilla health)` : '';
   return first === undefined ? [] : [first[1].reason + more];
-}
-
-/** Verdicts need a working node. A leader below level 7 also rejects observations if its disk is nearly full. */
-function canCommitVerdicts({ host, peers, work }: Member): boolean {
-  if (work.condition !== 'working') return false;
-  const { role, leader } = host.status();
-  if (role === 'leader' || leader === null) return true;
-  const id = nameOf(leader);
-  const level = host.state.members.get(id)?.featureLevel ?? 0;
-  return peers.latest(id)?.diskFull !== true || level >= LEVEL_OF.verdictsOnFullDisk;
 }

@@ -3,7 +3,7 @@ import { type HealthSpec, type PoolSpec } from '@flotilla/shared';
 import { logFailure, type Logger } from '@flotilla/shared/runtime';
 import { parseAddress } from '@flotilla/shared/schema';
 import type { ClusterHost } from '../../host/cluster-host.ts';
-import { backendKey, clusterLevel, commandLevel } from '../../state-machine/index.ts';
+import { backendKey } from '../../state-machine/index.ts';
 import type { ObserverSets } from '../../state/derived.ts';
 import { TCP_CHECK } from './connection-check.ts';
 import { OBSERVE_BATCH_MAX, OBSERVE_BATCH_MS } from './limits.ts';
@@ -145,7 +145,7 @@ export class MachineWatch {
     const observations = this.#unreported();
     // Any report makes the state machine forget the machines that have no endpoints left.
     const isDue = observations.length > 0 || [...state.machines.keys()].some((machine) => !this.#machines.has(machine));
-    const mayReport = isDue && clusterLevel(state) >= commandLevel('observe.machines') && state.members.has(node);
+    const mayReport = isDue && state.members.has(node);
     try {
       if (mayReport && host.status().leader !== null)
         await host.proposeOwn({ type: 'observe.machines', node, observations }, PROPOSAL_TIMEOUT_MS);

@@ -3,8 +3,7 @@
  * until they are committed. Heartbeats in between confirm that the earlier observations still hold. Passive health
  * checks do not use this path.
  */
-import { LEVEL_OF } from '@flotilla/shared';
-import { type BackendKey, backendKey, clusterLevel, type ReadonlyState } from '../../state-machine/index.ts';
+import { type BackendKey, backendKey, type ReadonlyState } from '../../state-machine/index.ts';
 import {
   OBSERVE_BATCH_MAX,
   OBSERVE_BATCH_MS,
@@ -14,22 +13,16 @@ import {
 } from './limits.ts';
 import type { Opinion } from './opinion.ts';
 import type { Prober } from './prober.ts';
-import { checkId, hasFailureKinds, hasStrictObservations } from './state/checks.ts';
+import { checkId } from './state/checks.ts';
 import type { ObservationInput, Observe } from './state/commands.ts';
 
-/** The fields of an `observe` command for the cluster's feature level, without results of checks that have changed. */
+/** The fields of an `observe` command, without results of checks that have changed. */
 export function observeFields(
   state: ReadonlyState,
   all: readonly ObservationInput[],
 ): Pick<Observe, 'observations' | 'proposedMs'> {
-  const current = all.filter(({ pool, backend, check }) => check === checkId(state, backendKey(pool, backend)));
-  const withKinds = hasFailureKinds(state) ? current : current.map(({ failure: _failure, ...rest }) => rest);
-  const hasLateness = clusterLevel(state) >= LEVEL_OF.adaptivePools;
-  const withLateness = hasLateness ? withKinds : withKinds.map(({ isLate: _isLate, ...rest }) => rest);
-  const hasRecovery = clusterLevel(state) >= LEVEL_OF.recoveryLag;
-  const observations = hasRecovery ? withLateness : withLateness.map(({ isRecovering: _flag, ...rest }) => rest);
-  if (hasStrictObservations(state)) return { observations, proposedMs: Math.ceil(state.meta.logTimeMs) };
-  return { observations: observations.map(({ check: _check, ...rest }) => rest) };
+  const observations = all.filter(({ pool, backend, check }) => check === checkId(state, backendKey(pool, backend)));
+  return { observations, proposedMs: Math.ceil(state.meta.logTimeMs) };
 }
 
 export interface ObserverOptions {

@@ -1,9 +1,8 @@
 /** Lets the algorithms that balance by load count the open requests of all nodes. Nothing of it is in the log. */
-import { LEVEL_OF, parseHostPort } from '@flotilla/shared';
+import { parseHostPort } from '@flotilla/shared';
 import { gauge } from '../../metrics/node-families.ts';
 import type { Feature } from '../../node/feature.ts';
 import type { Member } from '../../node/member.ts';
-import { clusterLevel } from '../../state/feature-level.ts';
 import { limitHolders } from '../../state/limit-holders.ts';
 import { sharedKeys } from './backend-keys.ts';
 import { LoadSharing } from './sharing.ts';
@@ -16,7 +15,7 @@ export const load: Feature = (node) => {
   let isClosed = false;
 
   function reconcile({ host: { state } }: Member): void {
-    const isWanted = !isClosed && pools.size > 0 && clusterLevel(state) >= LEVEL_OF.sharedLoad;
+    const isWanted = !isClosed && pools.size > 0;
     const members = isWanted ? limitHolders(state).members : [];
     if (members.length < 2) {
       sharing?.close();

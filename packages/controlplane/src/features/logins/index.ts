@@ -89,7 +89,6 @@ class LoginService {
       return null;
     }
     const post = { id, api: row?.api, path: PATH, body, timeoutMs: CALL_TIMEOUT_MS };
-    // Versions before 0.4.0 do not have the route, and count as unreachable.
     const response = await this.connections.post(post, CALLER).catch(() => null);
     if (response === null) peers.watch(id);
     return isReply(response) ? response : null;

@@ -2,7 +2,7 @@
 import type { Divergence } from '@flotilla/raft';
 import { logFailure, type Logger } from '@flotilla/shared/runtime';
 import { type ClusterHost, nameOf } from '../../host/cluster-host.ts';
-import { clusterLevel, commandLevel, differences } from '../../state-machine/index.ts';
+import { differences } from '../../state-machine/index.ts';
 import { TRANSFER_TIMEOUT_MS } from './limits.ts';
 import { leaderCandidates } from './replacement.ts';
 import { readFence } from './state/fence.ts';
@@ -42,7 +42,6 @@ export class Fencing {
   async run(): Promise<void> {
     const { host, log } = this.#options;
     const { state, raft, nodeId } = host;
-    if (clusterLevel(state) < commandLevel('member.fence')) return;
     for (const [replica, { index, ours, theirs }] of this.#diverged) {
       this.#diverged.delete(replica);
       const id = nameOf(replica);

@@ -3,17 +3,13 @@ import { cpSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } 
 import { join } from 'node:path';
 import { expectIncidents, waitFor } from '@flotilla/shared/testing';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { FEATURE_LEVEL } from '../../limits.ts';
 import { recoverDataDir } from '../../recovery/recover.ts';
-import { commandLevel } from '../../state-machine/index.ts';
 import { TestCluster, type TestNode } from '../../testing/index.ts';
 
 const CONFIG = {
   settings: { drainPropagationMs: 0 },
   pools: [{ name: 'api', health: { protocol: 'none' }, backends: [{ id: 'b1', address: '10.0.0.1:80' }] }],
 };
-/** A feature level that supports fencing but not healing. */
-const LEVEL_BEFORE_HEALING = commandLevel('fence.heal') - 1;
 
 let cluster: TestCluster;
 beforeEach(() => expectIncidents('divergence', 'quarantine'));
@@ -214,14 +210,4 @@ it('queries its peers if it missed its own replacement, and never runs as both r
   expect(await waitFor('its store', incarnation)).toBe(previousIncarnation);
   await rejoin(restarted);
   await waitUntilVoter(leader, idOf(diverged), previousIncarnation);
-});
-
-it('does not heal a diverged node until all members are upgraded to support healing', async () => {
-  const nodes = await start(3, { featureLevel: LEVEL_BEFORE_HEALING });
-  const leader = await cluster.leader();
-  const diverged = nodes.find((node) => node !== leader)!;
-  diverged.handle?.diverge();
-  await waitFor('the advice', async () => (await diverged.request('/ready')).text.includes('members remove'));
-  for (const node of nodes) await (await cluster.restart(node, { featureLevel: FEATURE_LEVEL })).request('/ready');
-  await rejoin(cluster.nodes.find((node) => idOf(node) === idOf(diverged))!);
 });

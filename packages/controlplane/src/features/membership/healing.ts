@@ -10,13 +10,7 @@ import type { NodeServices } from '../../node/feature.ts';
 import type { Finding } from '../../node/finding.ts';
 import type { Member } from '../../node/member.ts';
 import { forgetSuccessor, readSuccessor, type Successor, writeSuccessor } from '../../recovery/successor.ts';
-import {
-  clusterLevel,
-  commandLevel,
-  type FenceRow,
-  type ReadonlyState,
-  reportedSections,
-} from '../../state-machine/index.ts';
+import { type FenceRow, type ReadonlyState, reportedSections } from '../../state-machine/index.ts';
 import { HEALING_CHECK_MS, INSPECTION_SENT_MS, INSPECTIONS_SENT_COUNT } from './limits.ts';
 import { awaitedNodes, isUndecided } from './replacement.ts';
 import { fenceText, readFence } from './state/fence.ts';
@@ -94,7 +88,7 @@ export class Healing {
     const announced = await this.#acceptedSuccessor();
     if (announced !== null) return this.#restartAsSuccessor(announced);
     const { fence } = this;
-    if (fence === null || clusterLevel(this.#member.host.state) < commandLevel('fence.heal')) return undefined;
+    if (fence === null) return undefined;
     if (fence.differs === undefined) await this.#inspect(fence);
     else this.#logDifferences(fence.differs);
     if (fence.successor === undefined) return this.#announce(fence);

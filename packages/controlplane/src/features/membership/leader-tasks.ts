@@ -4,7 +4,7 @@ import type { Logger } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import type { LeaderTask } from '../../node/member-hooks.ts';
 import type { Peers } from '../../rpc/peers.ts';
-import { callHooks, clusterLevel, commandLevel } from '../../state-machine/index.ts';
+import { callHooks } from '../../state-machine/index.ts';
 import { memberCondition } from '../../state/members.ts';
 import { Departures } from './departures.ts';
 import { drainStep } from './drain.ts';
@@ -55,7 +55,7 @@ export function membershipLeaderTasks(options: MembershipTaskOptions): LeaderTas
     { run: replace },
     { run: changeVoters },
     { run: expire },
-    { run: () => (clusterLevel(host.state) >= commandLevel('member.expire') ? departures.run() : undefined) },
+    { run: () => departures.run() },
   ];
 }
 

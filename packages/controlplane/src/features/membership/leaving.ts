@@ -5,7 +5,7 @@ import { logFailure, type Logger } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import { PROPOSAL_TIMEOUT_MS } from '../../limits.ts';
 import type { Member } from '../../node/member.ts';
-import { clusterLevel, commandLevel, DRAIN_MAX_MS } from '../../state-machine/index.ts';
+import { DRAIN_MAX_MS } from '../../state-machine/index.ts';
 import { propagationMs, steeringOf } from '../configuration/state/index.ts';
 import { hasStayingMember } from './departures.ts';
 import { isLeaving } from './state/absence.ts';
@@ -16,7 +16,6 @@ const POLL_MS = 100;
 
 /** Returns why this node must stop without leaving, or null. */
 export function leavingObstacle({ state, nodeId, isRemoved }: ClusterHost): string | null {
-  if (clusterLevel(state) < commandLevel('member.expire')) return 'some members run an older version';
   if (isRemoved || !state.members.has(nodeId)) return 'it is not a member';
   // Leaving would delete the drain, and the node would return to service at its next start.
   return state.drains.has(nodeId) && !isLeaving(state, nodeId) ? 'it is drained' : null;

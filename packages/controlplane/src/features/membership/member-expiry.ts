@@ -3,7 +3,7 @@
  * level 7. At those levels, only the audit trail tells an expiry from a removal. From level 7 on, see `departures.ts`.
  */
 import { type ClusterHost, nameOf, replicasOf } from '../../host/cluster-host.ts';
-import { clusterLevel, commandLevel, type ReadonlyState } from '../../state-machine/index.ts';
+import type { ReadonlyState } from '../../state-machine/index.ts';
 import { Durations } from '../../host/durations.ts';
 import { changeMembers } from './membership.ts';
 import { absenceOf } from './state/absence.ts';
@@ -29,9 +29,6 @@ export class MemberExpiry {
     const { store, conf, linked, term } = host.status();
     if (this.#afterMs === 0 || store === undefined) return null;
     const timeoutsMs = new Map<string, number>();
-    if (clusterLevel(host.state) < commandLevel('member.expire'))
-      for (const [id, { alive, replica }] of host.state.members.entries())
-        if (!alive && !host.state.drains.has(id)) timeoutsMs.set(replica, this.#afterMs);
     for (const replica of replicasOf(conf))
       if (!linked.includes(replica) && wasExpired(host.state, nameOf(replica))) timeoutsMs.set(replica, REJOIN_MAX_MS);
     const [replica] = this.#durations.overdue(timeoutsMs, term, performance.now());

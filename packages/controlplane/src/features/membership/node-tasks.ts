@@ -48,7 +48,7 @@ export async function reportReadiness(host: ClusterHost, view: ReadyView): Promi
 export async function reportStop(host: ClusterHost, log: Logger): Promise<void> {
   const { state, nodeId: id } = host;
   const hasPeers = state.members.has(id) && state.members.size > 1;
-  if (!hasPeers || !host.status().quorum || clusterLevel(state) < LEVEL_OF.limitTakeover) return;
+  if (!hasPeers || !host.status().quorum) return;
   await host
     .proposeOwn({ type: 'member.status', id, ready: false, reasons: [STOPPING_REASON] }, STOP_REPORT_TIMEOUT_MS)
     .catch((error: unknown) => logFailure(log, error, 'cannot announce that this node stops'));

@@ -1,11 +1,9 @@
 /** Tests that a removed node stops serving and steering, however it learns of its removal, and that it stays out. */
 import { once } from 'node:events';
 import { mkdirSync, rmSync } from 'node:fs';
-import { createServer as createHttpServer } from 'node:http';
 import { connect, createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream';
-import { LevelStorage, TcpTransport } from '@flotilla/raft';
 import type { StartSteering, SteeringView } from '@flotilla/shared';
 import { expectIncidents, freePorts, waitFor } from '@flotilla/shared/testing';
 import { expect, it, onTestFinished } from 'vitest';
@@ -25,7 +23,7 @@ const CONFIG = {
 };
 
 /** Starts n1. Its cluster has steering agents that only record their instructions. */
-async function startCluster(settings: { readonly featureLevel?: number } = {}) {
+async function startCluster() {
   const agents = new Map<string, { view?: SteeringView; hasDns: boolean }>();
   const steering: StartSteering = () => {
     const agent: { view?: SteeringView; hasDns: boolean } = { hasDns: false };
@@ -40,7 +38,7 @@ async function startCluster(settings: { readonly featureLevel?: number } = {}) {
       },
     };
   };
-  const cluster = new TestCluster({ bindAddress: '0.0.0.0', ...settings }, { steering });
+  const cluster = new TestCluster({ bindAddress: '0.0.0.0' }, { steering });
   onTestFinished(() => cluster.close());
   const [first] = (await cluster.start(1)) as [TestNode];
   await first.whenReady();
@@ -81,7 +79,7 @@ async function startRelay() {
 }
 
 it.each(['running', 'down', 'cut off', 'fenced'])('keeps a node out that was removed while %s', async (how) => {
-  const { cluster, first, whenServing } = await startCluster(how === 'down' ? { featureLevel: 6 } : {});
+  const { cluster, first, whenServing } = await startCluster();
   await must(first, 'PUT', '/v1/config', CONFIG);
   const relay = await startRelay();
   await cluster.join('n2', first);
@@ -119,45 +117,6 @@ it.each(['running', 'down', 'cut off', 'fenced'])('keeps a node out that was rem
     );
   for (const { text } of await Promise.all(requests))
     expect(text).toContain(how === 'fenced' ? 'QUARANTINED' : 'n3 was removed');
-});
-
-it('ignores the member list of an older version until that peer has replayed its log', async () => {
-  const cluster = new TestCluster({ featureLevel: 6 });
-  onTestFinished(() => cluster.close());
-  const [node, peer] = (await cluster.start(2)) as [TestNode, TestNode];
-  await waitFor('both members', async () => (await node.request('/v1/backup')).body?.tables?.members.length === 2);
-  await node.whenReady();
-  await peer.stop();
-  const { dataDir, apiListen, raftListen: listen, clusterName, clusterSecret: secret } = peer.settings;
-  const storage = new LevelStorage({ directory: join(dataDir, 'raft') });
-  const { identity, initialConf } = await storage.open();
-  await storage.close();
-
-  // Version 0.4.0 behaves like this transport and this API until it has applied the addresses of the members.
-  const { clusterId, replica } = identity!;
-  const transport = new TcpTransport({ listen, clusterName, clusterId, replica, secret });
-  onTestFinished(() => transport.close());
-  transport.answerFormation(() => ({ replica, clusterId, initialConf, members: [replica], view: new Map() }));
-  transport.setPeers([], 1_000_000);
-  const ignore = (): void => undefined;
-  await transport.start({
-    onMessage: ignore,
-    onLinkUp: ignore,
-    onLinkDown: ignore,
-    onSnapshot: () => Promise.resolve(),
-  });
-  let [appliedIndex, pollCount] = [0, 0];
-  const api = createHttpServer((request, response) => {
-    if (request.url?.startsWith('/ready')) pollCount += 1;
-    response.end(JSON.stringify({ appliedIndex }));
-  }).listen(apiListen);
-  onTestFinished(() => api.close().closeAllConnections());
-
-  const isRemoved = async () => (await node.request('/ready')).text.includes('removed from the cluster');
-  await waitFor('several polls', () => pollCount >= 4);
-  expect(await isRemoved()).toBe(false);
-  appliedIndex = 1_000_000;
-  await waitFor('the removal', isRemoved);
 });
 
 it('refuses a removed node with an empty disk until the rotation has ended', async () => {

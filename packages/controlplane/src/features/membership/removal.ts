@@ -6,13 +6,13 @@
  */
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { DATA_FILES, errorText, type HostPort, LEVEL_OF } from '@flotilla/shared';
+import { DATA_FILES, errorText } from '@flotilla/shared';
 import { alignedInterval } from '@flotilla/shared/runtime';
-import { nameOf, replicasOf } from '../../host/cluster-host.ts';
+import { replicasOf } from '../../host/cluster-host.ts';
 import type { NodeServices } from '../../node/feature.ts';
 import type { Member } from '../../node/member.ts';
 import { readSuccessor } from '../../recovery/successor.ts';
-import { clusterLevel, DRAIN_DEADLINE_DEFAULT_MS, type DrainRow } from '../../state-machine/index.ts';
+import { DRAIN_DEADLINE_DEFAULT_MS, type DrainRow } from '../../state-machine/index.ts';
 import { REMOVED } from '../../views/readiness.ts';
 import { propagationMs } from '../configuration/state/index.ts';
 import type { Healing } from './healing.ts';
@@ -126,28 +126,12 @@ export class Removal {
     const { host, options } = this.#member;
     const { leader } = host.status();
     if (host.isRemoved || leader !== null || this.#isJoining) return false;
-    const requests = (await this.#rejections())
+    const requests = options
+      .contacts()
+      .flatMap(({ faults }) => faults.filter(({ why }) => why === 'NOT_MEMBER'))
       .slice(0, REMOVAL_QUERIED_COUNT)
       .map(({ place }) => options.membersBy(place).catch((): readonly string[] => []));
     const responses = (await Promise.all(requests)).filter((members) => members.length > 0);
     return responses.length > 0 && responses.every((members) => !this.#isAmong(members));
-  }
-
-  /**
-   * The peers that reject this node and whose member list can be trusted. While versions below feature level 7 replay
-   * their log, they omit the members whose addresses are still to be applied. They count only once they have applied
-   * everything that this node knows to be committed.
-   */
-  async #rejections(): Promise<{ readonly place: HostPort }[]> {
-    const { host, peers, options } = this.#member;
-    const contacts = options.contacts();
-    const rejections = contacts.flatMap(({ replica, faults }) =>
-      faults.filter(({ why }) => why === 'NOT_MEMBER').map(({ place }) => ({ id: nameOf(replica), place })),
-    );
-    if (rejections.length === 0 || clusterLevel(host.state) >= LEVEL_OF.reliableRejections) return rejections;
-    // An earlier poll may describe the peer before its restart.
-    const views = new Map(await peers.pollAll());
-    const { commit } = host.status();
-    return rejections.filter(({ id }) => (views.get(id)?.appliedIndex ?? 0) >= commit);
   }
 }

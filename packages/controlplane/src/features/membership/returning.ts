@@ -6,7 +6,6 @@ import { type HostPort, parseHostPort } from '@flotilla/shared';
 import { alignedInterval, logFailure, type Logger } from '@flotilla/shared/runtime';
 import { type ClusterHost, nameOf } from '../../host/cluster-host.ts';
 import type { Member } from '../../node/member.ts';
-import { clusterLevel, commandLevel } from '../../state-machine/index.ts';
 import { SEARCH_EVERY_MS } from './limits.ts';
 import { absenceOf, isLeaving, mayReturn } from './state/absence.ts';
 
@@ -43,9 +42,6 @@ export function requestReturns(member: Member, hints: () => readonly HostPort[])
   return alignedInterval(SEARCH_EVERY_MS, () => {
     const { quorum, store } = host.status();
     if (quorum || store !== undefined) return;
-    // A node can expire before it has received the log, from which it would learn the feature level.
-    const isJoining = member.blank && !member.tasks.caughtUp;
-    if (!isJoining && clusterLevel(host.state) < commandLevel('member.return')) return;
     const others = [...host.state.members.entries()].filter(([id]) => id !== host.nodeId);
     for (const addresses of [others.flatMap(([, { raft }]) => parseHostPort(raft) ?? []), hints()]) {
       const address = addresses[turn % addresses.length];

@@ -1,5 +1,5 @@
 /** API routes for listing, adding, removing and draining members, and for transferring leadership. */
-import { FlotillaError, LEVEL_OF, parseHostPort } from '@flotilla/shared';
+import { FlotillaError, parseHostPort } from '@flotilla/shared';
 import { closed } from '@flotilla/shared/schema';
 import type { FastifyInstance } from 'fastify';
 import Type, { type Static } from 'typebox';
@@ -16,7 +16,7 @@ import {
 } from '../../api/exchange.ts';
 import { routeGroup } from '../../api/route.ts';
 import type { JoinRequest } from '../../rpc/node-call.ts';
-import { clusterLevel, DRAIN_MAX_MS } from '../../state-machine/index.ts';
+import { DRAIN_MAX_MS } from '../../state-machine/index.ts';
 import { drainView } from '../../views/status.ts';
 import { DRAIN_PROPAGATION_MAX_MS } from './limits.ts';
 import { drainVoters } from './liveness-probe.ts';
@@ -130,7 +130,7 @@ function drainRoutes(app: FastifyInstance, context: MembershipContext): void {
         if (!state.members.has(id)) throw new FlotillaError('NOT_FOUND', `${id} is not a member`);
         return { revision, changed: false, created: false, replayed: false, index: state.meta.index };
       }
-      const externalLog = host.status().store !== undefined && clusterLevel(host.state) >= LEVEL_OF.externalLogDrain;
+      const externalLog = host.status().store !== undefined;
       return commit(context, request, reply, {
         type: 'drain.set',
         id,

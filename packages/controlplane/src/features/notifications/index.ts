@@ -5,7 +5,6 @@
  * @dependsOn configuration, problems
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { LEVEL_OF, type Problem } from '@flotilla/shared';
 import type { ApiContext } from '../../api/context.ts';
 import type { Feature } from '../../node/feature.ts';
 import { type Finding, findingOf } from '../../node/finding.ts';
@@ -13,7 +12,6 @@ import type { MemberHooks } from '../../node/member-hooks.ts';
 import type { Member } from '../../node/member.ts';
 import { logTaskFailure } from '../../node/task-failure.ts';
 import { isRestoredStore } from '../../recovery/restore.ts';
-import { clusterLevel } from '../../state-machine/index.ts';
 import { Courier } from './courier.ts';
 import { Heartbeat } from './heartbeat.ts';
 import { OutageReporter } from './outage-reporter.ts';
@@ -139,16 +137,14 @@ function recordingTask(member: Member): (leaderSinceMs: number) => Promise<void>
   let plannedMs = -Infinity;
   return async (sinceMs) => {
     const nowMs = performance.now();
-    if (nowMs - plannedMs < PLAN_INTERVAL_MS || clusterLevel(host.state) < LEVEL_OF.notifications) return;
+    if (nowMs - plannedMs < PLAN_INTERVAL_MS) return;
     plannedMs = nowMs;
     if (term?.sinceMs !== sinceMs) term = { sinceMs, planner: new Planner() };
     const { items, isComplete, omittedCount } = member.service('problems').list();
     // A problem that did not fit into the list has not ended. The worst come first, so planned work is omitted first.
     const isTruncated = omittedCount > 0 && items.at(-1)?.severity !== 'planned';
-    const forLog = ({ awaits, ...problem }: Problem): Problem =>
-      awaits !== undefined && clusterLevel(host.state) >= LEVEL_OF.evidence ? { ...problem, awaits } : problem;
     const update = term.planner.plan({
-      items: items.filter(({ code }) => code !== 'no-quorum').map(forLog),
+      items: items.filter(({ code }) => code !== 'no-quorum'),
       isComplete: isComplete && !isTruncated,
       recorded: host.state.problems,
       isDown: (node) => host.state.members.get(node)?.alive === false,

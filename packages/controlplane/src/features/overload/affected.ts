@@ -53,7 +53,7 @@ function badAgoMsOf(values: Float64Array, nowMs: number): number | null {
   return isLatestBad ? Math.max(0, Math.round(nowMs - (values[CONDITION.lastBadMs] as number))) : null;
 }
 
-/** Validates the list in a peer's response. An older peer sends none. */
+/** Validates the list in a peer's response. */
 export function isAffectedList(list: unknown = []): boolean {
   const isItem = (item: unknown): boolean =>
     isObject(item) &&

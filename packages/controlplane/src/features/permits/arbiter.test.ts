@@ -17,7 +17,6 @@ function lendAfter(delayMs: number) {
     session: 'session',
     membership: () => ({ holders: NODES, users: NODES }),
     limitOf: () => LIMIT,
-    olderLoans: () => new Map(),
     lastingLoans: () => new Map(),
     send: (to, message) => void sent.push([to, message]),
   });

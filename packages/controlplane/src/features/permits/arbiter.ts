@@ -60,7 +60,6 @@ export interface ArbiterOptions {
   /** The holders must not change during the life of an arbiter. */
   readonly membership: () => Membership;
   readonly limitOf: (slot: number) => number | undefined;
-  readonly olderLoans: () => ReadonlyMap<number, number>;
   readonly lastingLoans: () => ReadonlyMap<string, Notice>;
   readonly send: Send;
 }
@@ -149,7 +148,6 @@ export class Arbiter {
       if (nowMs - account.seenMs > TIMEOUT_MS) this.dismiss(account.id, nowMs);
     }
     ledger.expire(nowMs);
-    ledger.setOlderLoans(this.#options.olderLoans());
     ledger.setLastingLoans([...this.#options.lastingLoans()].filter(([id]) => !this.#accounts.has(id)));
     if (ledger.isWithholding) this.#callRoll();
     if (isWithholding && !ledger.isWithholding) for (const account of this.#accounts.values()) account.order();
@@ -176,8 +174,7 @@ export class Arbiter {
 
   /** If all nodes are in the group at the same time, every permit is accounted for. */
   #callRoll(): void {
-    // A holder of an older version never joins, and needs time to report what it has borrowed.
-    if (this.absent.length > 0 || this.#options.membership().holders.some((id) => !this.#accounts.has(id))) return;
+    if (this.absent.length > 0) return;
     if (this.#rollCall === null) {
       this.#rollCall = new Map(this.#accounts.values().map((account) => [account, account.sequence + 1]));
       for (const account of this.#accounts.values()) account.order().needsReply = true;

@@ -2,17 +2,15 @@
  * Makes each cluster-wide connection limit act like one queue. Nothing of it is in the log.
  * @dependsOn quotas
  */
-import { BACKEND_SLOTS_MAX, LEVEL_OF, type Quotas, type RemovedNames, type RoutingSnapshot } from '@flotilla/shared';
+import { BACKEND_SLOTS_MAX, type Quotas, type RemovedNames, type RoutingSnapshot } from '@flotilla/shared';
 import { nameOf } from '../../host/cluster-host.ts';
 import type { Feature, NodeServices } from '../../node/feature.ts';
-import { findingOf, RESTART_GRACE_MS, WORK_GRACE_MS } from '../../node/finding.ts';
+import { findingOf, RESTART_GRACE_MS } from '../../node/finding.ts';
 import type { MemberHooks } from '../../node/member-hooks.ts';
 import type { Member } from '../../node/member.ts';
-import { supportedLevel } from '../../state/held-version.ts';
 import { limitHolders } from '../../state/limit-holders.ts';
 import { Driver } from './driver.ts';
-import { FALLBACK_MS, type Membership } from './protocol.ts';
-import { type LimitedPool, upgradeWarnings } from './upgrade-warnings.ts';
+import { FALLBACK_MS, type PoolLimit } from './protocol.ts';
 
 /** The longest time for which a starting node is unready because it has no permits yet. */
 const START_WAIT_MS = 2 * FALLBACK_MS;
@@ -28,8 +26,7 @@ class PermitService {
   readonly #node: NodeServices;
   readonly #member: Member;
   readonly #table: Quotas['connections'];
-  readonly #pools = new Map<string, LimitedPool>();
-  #membership: Membership = { holders: [], users: [] };
+  readonly #pools = new Map<string, PoolLimit>();
   #driver: Driver | null = null;
   /** The membership that the driver has, or '' if its limits are outdated. */
   #configured = '';
@@ -41,7 +38,6 @@ class PermitService {
     this.#node = node;
     this.#member = member;
     this.#table = table;
-    member.service('followOlderUsage')((peer, usage) => this.#driver?.participant.onOlderUsage(peer, usage));
   }
 
   hooks(): MemberHooks {
@@ -66,19 +62,14 @@ class PermitService {
         const { state, nodeId } = this.#member.host;
         const absent = this.#driver?.participant.absent.filter((id) => state.members.get(id)?.alive === true) ?? [];
         const hint = 'check that the nodes can reach the API ports of each other';
-        const code = 'limit-degraded';
-        return [
-          ...findingOf(absent.length > 0 ? [`cannot share connection limits with ${absent.join(', ')}: ${hint}`] : [], {
-            code,
+        return findingOf(
+          absent.length > 0 ? [`cannot share connection limits with ${absent.join(', ')}: ${hint}`] : [],
+          {
+            code: 'limit-degraded',
             subject: `${nodeId}/permits`,
             graceMs: RESTART_GRACE_MS,
-          }),
-          ...findingOf(upgradeWarnings(this.#pools, this.#membership), {
-            code,
-            subject: 'upgrade',
-            graceMs: WORK_GRACE_MS,
-          }),
-        ];
+          },
+        );
       },
       close: () => {
         this.#isClosed = true;
@@ -89,11 +80,10 @@ class PermitService {
 
   #readLimits({ pools }: RoutingSnapshot, removed?: RemovedNames): void {
     for (const name of removed?.pools ?? this.#pools.keys()) if (this.#pools.delete(name)) this.#configured = '';
-    for (const { name, upstream, backends, affinity, algorithm } of pools) {
+    for (const { name, upstream, backends } of pools) {
       const limit = upstream.maxConnectionsScope === 'cluster' ? upstream.maxConnections : 0;
       if (this.#pools.delete(name) || limit > 0) this.#configured = '';
-      const isSticky = affinity !== null || algorithm === 'rendezvous' || algorithm === 'maglev';
-      if (limit > 0) this.#pools.set(name, { limit, isSticky, slots: backends.map(({ slot }) => slot) });
+      if (limit > 0) this.#pools.set(name, { limit, slots: backends.map(({ slot }) => slot) });
     }
   }
 
@@ -122,18 +112,15 @@ class PermitService {
     // any share that is not accounted for, the one that it assumes becomes usable only after the fallback time.
     const hasSource = agreed.some((id) => id === host.nodeId || this.#driver?.participant.isLinked(id) === true);
     const holders = hasSource ? agreed : [...agreed, host.nodeId].sort();
-    // Older nodes never join a group, so their shares stay reserved.
     const users = members.filter((id) => {
       const row = host.state.members.get(id);
-      if (row === undefined || id === host.nodeId) return true;
-      return supportedLevel(row) >= LEVEL_OF.permits && (row.alive || holders.includes(id));
+      return row === undefined || id === host.nodeId || row.alive || holders.includes(id);
     });
     const configured = JSON.stringify([members, holders, users]);
     if (configured === this.#configured) return;
     this.#configured = configured;
-    this.#membership = { holders, users };
     this.#driver ??= new Driver(this.#node, this.#table);
-    this.#driver.configure(this.#pools.values(), this.#membership, members);
+    this.#driver.configure(this.#pools.values(), { holders, users }, members);
     if (this.#pools.size > 0) return;
     this.#driver.close();
     this.#driver = null;

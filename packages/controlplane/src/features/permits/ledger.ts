@@ -30,7 +30,6 @@ export class Ledger {
   readonly #arrivals = new Map<string | symbol, Arrival>();
   /** When the loans of the nodes that have left end. */
   readonly #departures = new Map<string, number>();
-  #olderLoans: ReadonlyMap<number, number> = new Map();
   #lastingLoans: readonly (readonly [string, Notice])[] = [];
 
   constructor(holders: readonly string[], limitOf: (slot: number) => number | undefined) {
@@ -86,7 +85,7 @@ export class Ledger {
    * share has lent the rest, so that is withheld, unless the borrower has joined from the same previous arbiter too.
    */
   grantable(slot: number): number {
-    let balance = this.balance(slot) - (this.#olderLoans.get(slot) ?? 0);
+    let balance = this.balance(slot);
     for (const [id, { counts }] of this.#lastingLoans)
       balance -= Math.max(0, (counts.get(slot) ?? 0) - this.count(id, slot));
     if (balance <= 0 || !this.isWithholding) return balance;
@@ -113,13 +112,6 @@ export class Ledger {
 
   grant(id: string, slot: number, count: number): void {
     this.record(id, [slot, this.holdings(slot).get(id)?.limit ?? this.limit(slot), this.count(id, slot) + count]);
-  }
-
-  /** Sets the permits that nodes of older versions use beyond their shares, by slot. */
-  setOlderLoans(loans: ReadonlyMap<number, number>): void {
-    if (loans === this.#olderLoans) return;
-    for (const slot of this.#olderLoans.keys()) this.changed.add(slot);
-    this.#olderLoans = loans;
   }
 
   /** Sets the long-lived connections of the nodes outside the group. */

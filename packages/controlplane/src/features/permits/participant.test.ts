@@ -85,24 +85,6 @@ it('exceeds the limit by the share of a node that is cut off and taken over, unt
   expect(cluster.peak).toBe(9);
 });
 
-it('gives an upgraded node its share only as older nodes close the connections that they had borrowed', () => {
-  const cluster = new Simulation({ limit: 9, backendsCount: 1 });
-  const upgraded = cluster.nodes[0]!;
-  for (const node of cluster.nodes) cluster.kill(node);
-  cluster.users = [upgraded.id];
-  cluster.startControl(upgraded);
-  cluster.run(500);
-  function allowedWith(...counts: number[]): number {
-    for (const [at, count] of counts.entries())
-      upgraded.participant!.onOlderUsage(cluster.holders[at + 1]!, new Map([[0, count]]));
-    cluster.run(5_000);
-    return upgraded.table.allowed(0, cluster.limit, cluster.nowMs);
-  }
-  expect(allowedWith(5, 4)).toBe(0);
-  upgraded.participant!.onOlderUsage(cluster.holders[1]!, null);
-  expect([allowedWith(), allowedWith(5, 2), allowedWith(6, 0), allowedWith(6, 3)]).toEqual([0, 2, 3, 3]);
-});
-
 /** The second node has all permits, for connections that stay open. */
 function withLastingLoans(): Simulation {
   const cluster = new Simulation({ limit: 9, backendsCount: 1 });

@@ -8,7 +8,6 @@ import { RELEASE } from '@flotilla/shared';
 import { Arbiter } from './arbiter.ts';
 import { Handover } from './handover.ts';
 import { LastingLoans } from './lasting-loans.ts';
-import { OlderLoans } from './older-loans.ts';
 import { Pace } from './pace.ts';
 import {
   areSimilar,
@@ -74,7 +73,6 @@ export class Participant {
   readonly #lastingLoans: LastingLoans;
   readonly #linked = new Set<string>();
   readonly #toSelf: Message[] = [];
-  #olderLoans = new OlderLoans();
   #membership: Membership = { holders: [], users: [] };
   #arbiter: Arbiter | null = null;
   #stay: Stay | null = null;
@@ -104,24 +102,14 @@ export class Participant {
   configure(pools: Iterable<PoolLimit>, membership: Membership, nowMs: number): void {
     const hasNewHolders = membership.holders.join() !== this.#membership.holders.join();
     const mustRejoin = this.#stock.expire(nowMs) || hasNewHolders;
-    // A cluster that has grown may switch to a hub for its limits. Older nodes then stop reporting their usage to this
-    // node, and their loans would be withheld forever.
-    if (hasNewHolders) this.#olderLoans = new OlderLoans();
     this.#membership = membership;
     this.#stock.configure(pools, membership.holders, nowMs);
-    // A node stops reporting its usage once it is upgraded, so only this call removes its loans.
-    this.onOlderUsage(this.#options.self, null);
     if (mustRejoin) {
       this.#resign();
       this.#search(nowMs);
     }
     this.#arbiter?.onLimitsChanged();
     this.#stepAtMs = nowMs;
-  }
-
-  /** Records an older node's usage. It needs no `tick`, because an arbiter that withholds permits ticks regularly. */
-  onOlderUsage(peer: string, usage: ReadonlyMap<number, number> | null): void {
-    this.#olderLoans.update(peer, usage, this.#membership, (slot) => this.#stock.entries.get(slot)?.limit);
   }
 
   onOpen(peer: string, nowMs: number): void {
@@ -290,7 +278,6 @@ export class Participant {
       session: this.#newId(),
       membership: () => this.#membership,
       limitOf: (slot) => this.#stock.entries.get(slot)?.limit,
-      olderLoans: () => this.#olderLoans.counts,
       lastingLoans: () => this.#lastingLoans.notices,
       send: (to, message) => this.#send(to, message),
     });

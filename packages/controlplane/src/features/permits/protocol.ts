@@ -73,7 +73,7 @@ export interface PoolLimit {
   readonly slots: readonly number[];
 }
 
-/** The slot decides which holders get the remainder of the division. Older versions compute the same shares. */
+/** The slot decides which holders get the remainder of the division. All versions must compute the same shares. */
 export function fixedShare(limit: number, slot: number, id: string, holders: readonly string[]): number {
   const [rank, count] = [holders.indexOf(id), holders.length];
   return rank < 0 ? 0 : Math.floor(limit / count) + ((rank + slot) % count < limit % count ? 1 : 0);

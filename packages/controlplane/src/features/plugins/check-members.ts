@@ -4,14 +4,13 @@
  *
  * Plug-ins that are already configured are not checked, so that one incomplete node does not block unrelated changes.
  */
-import { type ApiResponse, type ErrorDetail, errorText, FlotillaError, LEVEL_OF } from '@flotilla/shared';
+import { type ApiResponse, type ErrorDetail, errorText, FlotillaError } from '@flotilla/shared';
 import { ERRORS_MAX_COUNT } from '@flotilla/shared/schema';
 import { missingPluginText } from '@flotilla/shared/runtime';
 import type { FastifyRequest } from 'fastify';
 import type { ApiContext } from '../../api/context.ts';
 import { callerOf, type WriteParameters } from '../../api/exchange.ts';
 import type { Draft } from '../../host/cluster-host.ts';
-import { clusterLevel } from '../../state-machine/index.ts';
 import { addedPlugins } from './references.ts';
 
 type Inventory = ApiResponse<'GET /v1/plugins'>;
@@ -28,8 +27,7 @@ export async function checkPlugins(
 ): Promise<ErrorDetail[]> {
   const { state } = context.host();
   const added = [...addedPlugins(state, draft)].slice(0, ERRORS_MAX_COUNT);
-  // Below that level, validation rejects all filters with a better message.
-  if (added.length === 0 || clusterLevel(state) < LEVEL_OF.filters) return [];
+  if (added.length === 0) return [];
   const forEach = (message: (name: string) => string | null): ErrorDetail[] =>
     added.flatMap(([name, path]) => {
       const text = message(name);

@@ -3,12 +3,10 @@
  * and each node sends it the tallies for those and for its own failures. A node without a link to a leader keeps accounts
  * of its own traffic.
  */
-import { LEVEL_OF, type Problem } from '@flotilla/shared';
+import type { Problem } from '@flotilla/shared';
 import { type ClusterHost, nameOf } from '../../host/cluster-host.ts';
 import type { NodeServices } from '../../node/feature.ts';
 import type { PeerChannel } from '../../rpc/peer-links.ts';
-import { supportedLevel } from '../../state/held-version.ts';
-import type { MemberRow } from '../../state/members.ts';
 import { NodeTraffic, type Tallies } from './node-traffic.ts';
 import type { RouteIndex } from './route-index.ts';
 import { SiteAccounts } from './site-accounts.ts';
@@ -95,7 +93,7 @@ export class TrafficExchange {
     const { leader: replica, quorum } = this.#host.status();
     const leader = replica === null || !quorum ? null : nameOf(replica);
     const peers = leader === nodeId ? [...state.members.keys()] : [leader ?? nodeId];
-    this.#channel.connect(peers.filter((id) => sharesEvidence(state.members.get(id))));
+    this.#channel.connect(peers.filter((id) => state.members.has(id)));
     if (leader === this.#leader) return false;
     this.#leader = leader;
     this.#announced = '';
@@ -124,9 +122,5 @@ export class TrafficExchange {
     for (const peer of this.#linked) this.#channel.send(peer, { watched });
   }
 }
-
-/** Older nodes send tallies in another format, so they get no link, and judge only their own traffic. */
-const sharesEvidence = (row: MemberRow | undefined): boolean =>
-  row !== undefined && supportedLevel(row) >= LEVEL_OF.evidence;
 
 const sliceAt = (timeMs: number): number => Math.floor(timeMs / SLICE_MS);

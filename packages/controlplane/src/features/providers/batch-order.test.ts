@@ -23,7 +23,6 @@ async function committed(before: readonly Resource[], ...updates: Update[]): Pro
   const names: string[] = [];
   let commits = 0;
   const store: ResourceStore<Resource> = {
-    level: 1,
     keys: () => stored.values(),
     has: ({ name }) => stored.has(name),
     sortKeyOf: (resource) => SourceStore.prototype.sortKeyOf(resource),

@@ -5,9 +5,8 @@
  * its own engine.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { LEVEL_OF } from '@flotilla/shared';
 import type { Member } from '../../node/member.ts';
-import { backendKey, clusterLevel } from '../../state-machine/index.ts';
+import { backendKey } from '../../state-machine/index.ts';
 import { discoveredId } from '../configuration/state/index.ts';
 import { BRIDGE_TAG, machineId } from './bridge-tag.ts';
 import { CONFIRMATION_WAIT_MS, FIRST_LISTING_WAIT_MS } from './limits.ts';
@@ -153,8 +152,7 @@ export class EndpointTrust {
     if (reports.length === 0) return new Set();
     const { term, quorum } = host.status();
     for (const report of tasks.caughtUp ? reports : [])
-      if (clusterLevel(host.state) < LEVEL_OF.providerListings || report.listing?.term === term)
-        this.#confirmed.add(sourceKey(report));
+      if (report.listing?.term === term) this.#confirmed.add(sourceKey(report));
     const isReplaced = (report: ReportRow): boolean => {
       const own = this.#listings.get(report.provider);
       // The stored report of this node predates its start, even if the term is the same.

@@ -2,7 +2,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import type { Publisher } from '../../publish/publisher.ts';
-import { clusterLevel, commandLevel } from '../../state-machine/index.ts';
 import { ownerOf } from '../configuration/state/index.ts';
 import { MESSAGE_MAX_CHARS } from './limits.ts';
 import { FAILURES_MAX_COUNT } from './state/listener-failures.ts';
@@ -10,7 +9,7 @@ import { FAILURES_MAX_COUNT } from './state/listener-failures.ts';
 /** Proposes nothing if the replicated state already has the current failures. */
 export async function reportListenerFailures(host: ClusterHost, publisher: Publisher): Promise<void> {
   const { state, nodeId: node } = host;
-  if (clusterLevel(state) < commandLevel('provider.failures') || !state.members.has(node)) return;
+  if (!state.members.has(node)) return;
   const failures = [...publisher.bindErrors()]
     .filter(([name]) => ownerOf(state, { kind: 'listener', name }) !== undefined)
     .toSorted(([a], [b]) => (a < b ? -1 : 1))

@@ -2,7 +2,6 @@
 import { errorText } from '@flotilla/shared';
 import { logFailure, type Logger } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../../host/cluster-host.ts';
-import { clusterLevel } from '../../state-machine/index.ts';
 import { backOff } from './backoff.ts';
 import type { ProviderDefinition } from './definition.ts';
 import { RESTART_MAX_MS, RESYNC_MS } from './limits.ts';
@@ -51,10 +50,8 @@ export class ProviderRunner<R extends ResourceKey> {
     else host.raft.on('role', () => this.checkOutcome());
   }
 
-  /** Does nothing if the provider is running or cannot run yet. Call it periodically, once this node has caught up. */
+  /** Does nothing if the provider is running. Call it periodically, once this node has caught up. */
   start(): void {
-    const { store, host } = this.#options;
-    if (clusterLevel(host.state) < store.level) return;
     const wasPaused = !this.#mayCommit;
     this.#mayCommit = true;
     if (wasPaused) this.resync();

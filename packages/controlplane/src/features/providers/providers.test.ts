@@ -4,7 +4,6 @@ import { join } from 'node:path';
 import type { ProviderStatus } from '@flotilla/shared';
 import { CERTIFICATE_ONE, CERTIFICATE_TWO, waitFor } from '@flotilla/shared/testing';
 import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest';
-import { FEATURE_LEVEL } from '../../limits.ts';
 import { TestCluster, type TestNode } from '../../testing/index.ts';
 import { ScriptedProvider } from '../../testing/scripted-provider.ts';
 import type { Resource, RouteInput } from './state/resources.ts';
@@ -198,17 +197,14 @@ it('unites the endpoints of all nodes, and lets an admin remove those of a disab
   await waitFor('all warnings to end', async () => (await warnings()).length === 0);
 });
 
-it('waits for the feature level, and warns if the leader lacks the settings', async () => {
+it('warns if the leader lacks the settings', async () => {
   const script = new ScriptedProvider('central', 'leader');
-  const single = new TestCluster({ featureLevel: 4 }, { providers: [script] });
+  const single = new TestCluster({}, { providers: [script] });
   onTestFinished(() => single.close());
-  const [old] = (await single.start(1)) as [TestNode];
-  await old.whenReady();
-  expect(script.loadsCount).toBe(0);
-  const upgraded = await single.restart(old, { featureLevel: FEATURE_LEVEL });
+  const [first] = (await single.start(1)) as [TestNode];
   await script.list(service('shop').slice(1));
   script.disabled.add('n1');
-  const node = await single.restart(upgraded);
+  const node = await single.restart(first);
   await waitFor('the warning', async () =>
     (await node.request('/v1/status')).text.includes('the leader n1 lacks its settings'),
   );

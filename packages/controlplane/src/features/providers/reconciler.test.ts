@@ -8,7 +8,6 @@ import { resourceKey } from './state/reads.ts';
 import type { ResourceKey } from './state/resources.ts';
 
 class MemoryStore implements ResourceStore<ResourceKey> {
-  readonly level = 1;
   readonly stored: Map<string, ResourceKey>;
   readonly batches: string[][] = [];
   failuresCount = 0;

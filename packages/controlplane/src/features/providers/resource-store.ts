@@ -17,8 +17,6 @@ export interface Handover {
 }
 
 export interface ResourceStore<R> {
-  /** The feature level that its commands need. */
-  readonly level: number;
   /** The stored resources of the provider, including rejected ones. */
   keys(): Iterable<ResourceKey>;
   has(key: ResourceKey): boolean;

@@ -1,10 +1,8 @@
 /** Stores the resources and the condition of one provider, or of one node's instance of it. */
 import { isDeepStrictEqual } from 'node:util';
-import { LEVEL_OF } from '@flotilla/shared';
 import { markAdmitted } from '../../host/admitted.ts';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import type { Sealing } from '../../secrets/seal-draft.ts';
-import { clusterLevel, commandLevel } from '../../state-machine/index.ts';
 import { allocationsOf } from '../configuration/state/index.ts';
 import type { Outcome } from './provider.ts';
 import type { Batch, Handover, ResourceStore } from './resource-store.ts';
@@ -18,7 +16,6 @@ import type { Claim } from './state/tables.ts';
 import { checkSubmission, sealResource } from './submission.ts';
 
 export class SourceStore implements ResourceStore<Resource> {
-  readonly level = commandLevel('provider.update');
   readonly #host: ClusterHost;
   readonly #source: Source;
   readonly #sealing: Sealing;
@@ -80,7 +77,7 @@ export class SourceStore implements ResourceStore<Resource> {
   async confirm(origin: string): Promise<void> {
     const { state } = this.#host;
     const row = state.providerReports.get(sourceKey(this.#source));
-    if (row?.node === undefined || clusterLevel(state) < LEVEL_OF.providerListings) return;
+    if (row?.node === undefined) return;
     const { condition, error, problems } = row;
     await this.report({ condition, error, problems, listing: { origin, term: this.#host.status().term } });
   }

@@ -9,7 +9,6 @@
  */
 import type { BucketAmount } from '@flotilla/shared';
 import type { LimitHolders } from '../../state/limit-holders.ts';
-import { FixedClaims, usageIn } from './fixed-claims.ts';
 import { decodeBuckets, decodeNumbers, encodeBuckets, encodeNumbers, type Reply, type Report } from './messages.ts';
 import { type Call, type ExchangeOptions, IDLE_ROUND_MS, KEYS_PER_REPORT_COUNT, type Protocol } from './protocol.ts';
 import { Vacancies } from './vacancies.ts';
@@ -30,11 +29,9 @@ class Peer {
   probeAtMs = 0;
   /** True once the peer's table has been copied to this node. */
   wasCopied = false;
-  claims = new FixedClaims();
 
   link(session: string): void {
     this.session = session;
-    this.claims = new FixedClaims();
     this.copyFrom = 0;
     this.isCurrent = false;
   }
@@ -125,13 +122,11 @@ export class Exchange implements Protocol {
     if (peer !== undefined) {
       this.#weights.count(from, requestsIn(usage));
       this.#weights.onAnnounced(from, report.weight);
-      peer.claims.note(report.claims);
       if (report.copiedTo === session) this.#onCopied(peer, report.hasHistory);
       if (peer.isCurrent && peer.view !== report.view) shares.urge();
     }
     this.#renew(nowMs);
-    const claims = peer?.claims.encode(quotas) ?? '';
-    return { session, view: this.#view(), weight: this.#weights.own, pending: encodeNumbers(pending), claims };
+    return { session, view: this.#view(), weight: this.#weights.own, pending: encodeNumbers(pending), claims: '' };
   }
 
   settle(to: string, reply: Reply | null): void {
@@ -143,7 +138,6 @@ export class Exchange implements Protocol {
     if (reply === null || reply.session !== peer.session) peer.link(reply?.session ?? '');
     else peer.isCurrent = peer.copyFrom === null;
     peer.view = peer.isCurrent ? (reply?.view ?? '') : '';
-    this.#options.onUsage?.(to, reply === null ? null : usageIn(reply.claims));
     if (reply !== null) {
       this.#weights.onAnnounced(to, reply.weight);
       const pending = decodeNumbers(reply.pending);
@@ -194,8 +188,7 @@ export class Exchange implements Protocol {
       peer.copyFrom = part?.next ?? null;
       peer.call = 'round';
       const copiedTo = peer.copyFrom === null ? peer.session : '';
-      const claims = peer.claims.encode(this.#options.quotas);
-      calls.push({ to, report: { ...common, claims, copy: encodeBuckets(part?.buckets ?? []), copiedTo } });
+      calls.push({ to, report: { ...common, copy: encodeBuckets(part?.buckets ?? []), copiedTo } });
     }
     return calls;
   }

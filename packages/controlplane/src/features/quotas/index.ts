@@ -2,7 +2,7 @@
  * Shares cluster-wide rate limits between the nodes. Nothing of it is in the log.
  * @dependsOn topology
  */
-import { allocateQuotas, FlotillaError, isQuotaMemory, LEVEL_OF, openQuotas, type Quotas } from '@flotilla/shared';
+import { allocateQuotas, FlotillaError, isQuotaMemory, openQuotas, type Quotas } from '@flotilla/shared';
 import type { FastifyInstance } from 'fastify';
 import { nameOf, replicasOf } from '../../host/cluster-host.ts';
 import type { Family } from '../../metrics/exposition.ts';
@@ -11,11 +11,9 @@ import type { Feature, NodeServices } from '../../node/feature.ts';
 import { findingOf, RESTART_GRACE_MS } from '../../node/finding.ts';
 import type { MemberHooks } from '../../node/member-hooks.ts';
 import type { Member } from '../../node/member.ts';
-import { clusterLevel } from '../../state/feature-level.ts';
 import { isFullMesh } from '../../state/full-mesh.ts';
 import { limitHolders } from '../../state/limit-holders.ts';
 import { ConfiguredLimits } from './configured-limits.ts';
-import type { UsageListener } from './fixed-claims.ts';
 import { HubReportSchema } from './hub/messages.ts';
 import { lostShareWarnings } from './lost-shares.ts';
 import { ReportSchema } from './messages.ts';
@@ -27,8 +25,6 @@ export { limitUsage } from './usage.ts';
 declare module '../../node/member-hooks.ts' {
   interface MemberServices {
     readonly connectionTable: Quotas['connections'];
-    /** Must be called before the member opens. */
-    readonly followOlderUsage: (listener: UsageListener) => void;
   }
 }
 
@@ -53,7 +49,6 @@ class QuotaService {
   #sharing: Sharing | null = null;
   /** True once it is known that there is nothing to exchange with other nodes. */
   #isAlone = false;
-  #onUsage: UsageListener = () => undefined;
   #isClosed = false;
 
   constructor(node: NodeServices) {
@@ -80,7 +75,6 @@ class QuotaService {
 
   attach(member: Member): MemberHooks {
     member.provide('connectionTable', this.#quotas.connections);
-    member.provide('followOlderUsage', (listener) => void (this.#onUsage = listener));
     return {
       onRouting: (snapshot, removed) => {
         this.#limits.update(snapshot, removed);
@@ -143,9 +137,7 @@ class QuotaService {
     this.#liveRatio = 1 - lost.length / Math.max(1, holders.length);
     // This is kept current even without limits, because the proxy threads may get a new limit first.
     this.#quotas.shares.setMembers(ids.length, nowMs());
-    // Older versions expect reports even if there are only connection limits.
-    const needsReports = clusterLevel(state) < LEVEL_OF.limitTakeover ? !this.#limits.isEmpty : this.#limits.hasRates;
-    this.#isAlone = !needsReports || ids.length === 1;
+    this.#isAlone = !this.#limits.hasRates || ids.length === 1;
     if (this.#isAlone) {
       this.#quotas.shares.setVacantCount(ids.filter((id) => id !== nodeId && !holders.includes(id)).length);
       this.#sharing?.close();
@@ -157,7 +149,7 @@ class QuotaService {
       this.#sharing.close();
       this.#sharing = null;
     }
-    const sharing = (this.#sharing ??= new Sharing(this.#node, this.#quotas, usesHub, this.#onUsage));
+    const sharing = (this.#sharing ??= new Sharing(this.#node, this.#quotas, usesHub));
     sharing.setMembers({ members: ids, holders, lost });
     sharing.tick();
   }

@@ -51,11 +51,3 @@ it.each(['new', 'upgraded'])('changes the rule of a cluster that is %s only by c
   log.run({ type: 'config.rollback', revision });
   expect(takesOver()).toBe(isNew);
 });
-
-it('reserves all shares during an upgrade, and says to finish it', () => {
-  const log = new TestLog(LEVEL_OF.limitTakeover - 1);
-  log.join(...IDS);
-  log.run({ type: 'member.status', id: 'n3', ready: false, reasons: [STOPPING_REASON] });
-  kill(log, 'n3');
-  expect(lostShareWarnings(log.state).join()).toMatch(/^33 % .*\(n3\).*finish the upgrade/);
-});

@@ -17,9 +17,9 @@ export const ReportSchema = Type.Object({
   copiedTo: Type.String(),
   hasHistory: Type.Boolean(),
   weight: Type.Number({ minimum: 0, maximum: 1 }),
-  /** Only nodes before feature level 8 act on `claims` and `turn`: see fixed-claims.ts. */
-  claims: numbers,
-  turn: Type.Integer({ minimum: 0 }),
+  /** `claims` and `turn` are unused, but the previous release requires them. */
+  claims: Type.Optional(numbers),
+  turn: Type.Optional(Type.Integer({ minimum: 0 })),
 });
 export type Report = Static<typeof ReportSchema>;
 
@@ -30,12 +30,13 @@ export interface Reply {
   readonly weight: number;
   /** For each key in the report's usage, the requests that this node has admitted but not had confirmed. */
   readonly pending: string;
-  readonly claims: string;
+  /** Always empty. The previous release requires the field. */
+  readonly claims?: '';
 }
 
 export function isReply(value: unknown): value is Reply {
-  const { session, view, weight, pending, claims } = (value ?? {}) as Partial<Record<keyof Reply, unknown>>;
-  return Number.isFinite(weight) && [session, view, pending, claims].every((field) => typeof field === 'string');
+  const { session, view, weight, pending } = (value ?? {}) as Partial<Record<keyof Reply, unknown>>;
+  return Number.isFinite(weight) && [session, view, pending].every((field) => typeof field === 'string');
 }
 
 export function encodeNumbers(values: readonly number[]): string {

@@ -1,7 +1,6 @@
 /** What the two protocols for sharing limits have in common: exchange.ts for a few nodes, and hub/ for many. */
 import { QUOTA_LEASE_MS, type Quotas } from '@flotilla/shared';
 import type { LimitHolders } from '../../state/limit-holders.ts';
-import type { UsageListener } from './fixed-claims.ts';
 
 /** The caller must settle each call within this time. */
 export const CALL_TIMEOUT_MS = QUOTA_LEASE_MS;
@@ -14,8 +13,6 @@ export interface ExchangeOptions {
   /** Unique for each start of the control thread. */
   readonly session: string;
   readonly quotas: Quotas;
-  /** Is not called with a hub, which does not pass on the connections of other nodes. */
-  readonly onUsage?: UsageListener;
 }
 
 export interface Call {

@@ -6,7 +6,6 @@ import type { Caller } from '../../rpc/delegated-call.ts';
 import { PeerConnections } from '../../rpc/peer-connections.ts';
 import type { LimitHolders } from '../../state/limit-holders.ts';
 import { Exchange } from './exchange.ts';
-import type { UsageListener } from './fixed-claims.ts';
 import { HubExchange } from './hub/hub-exchange.ts';
 import { isHubReply } from './hub/messages.ts';
 import { isReply } from './messages.ts';
@@ -32,12 +31,12 @@ export class Sharing {
   #isWaiting = false;
   #isClosed = false;
 
-  constructor(node: NodeServices, quotas: Quotas, usesHub: boolean, onUsage: UsageListener) {
+  constructor(node: NodeServices, quotas: Quotas, usesHub: boolean) {
     this.usesHub = usesHub;
     this.#node = node;
     this.#connections = new PeerConnections(node);
     this.#quotas = quotas;
-    const options = { self: node.settings.nodeId, session: randomUUID(), quotas, onUsage };
+    const options = { self: node.settings.nodeId, session: randomUUID(), quotas };
     this.exchange = usesHub ? new HubExchange(options) : new Exchange(options);
   }
 

@@ -16,13 +16,10 @@ export function sealCursor(state: SessionState, cursor: string): string {
   return `${SEALED}${bytes.toString('hex')}`;
 }
 
-/**
- * Decrypts a cursor. Also accepts the unencrypted cursors of earlier versions. Returns null if the cursor is invalid.
- */
+/** Decrypts a cursor. Returns null if it is invalid. */
 export function openCursor(state: SessionState, text: string): string | null {
-  const cursor = text.replace(SEALED, '');
-  if (!isSessionCursor(cursor)) return null;
-  if (cursor === text) return text;
+  const cursor = text.slice(SEALED.length);
+  if (!text.startsWith(SEALED) || !isSessionCursor(cursor)) return null;
   const bytes = Buffer.from(cursor, 'hex');
   decrypted(state, bytes.subarray(-BLOCK_BYTES)).copy(bytes, bytes.length - BLOCK_BYTES);
   decrypted(state, bytes.subarray(0, BLOCK_BYTES)).copy(bytes);

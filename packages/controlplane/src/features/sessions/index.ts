@@ -7,7 +7,6 @@ import { alignedInterval } from '@flotilla/shared/runtime';
 import type { Feature } from '../../node/feature.ts';
 import { findingOf } from '../../node/finding.ts';
 import { sessionName } from '../../secrets/session-names.ts';
-import { clusterLevel, commandLevel } from '../../state-machine/index.ts';
 import { fullTableWarnings, pinFamily, usageFamily } from './metrics.ts';
 import { PENDING_ROUND_MS, PendingPins } from './pending-pins.ts';
 import { sessionRoutes } from './routes.ts';
@@ -32,7 +31,7 @@ export const sessions: Feature = ({ api, publisher, metrics }) => {
         state: () => host.state,
         hasQuorum() {
           const { leader, quorum } = host.status();
-          return leader !== null && quorum && clusterLevel(host.state) >= commandLevel('pins.put');
+          return leader !== null && quorum;
         },
         nowMs: () => performance.now(),
         propose: (items) => host.propose({ type: 'pins.put', items }),

@@ -12,7 +12,7 @@ import { MERGE_GRACE_MS } from './state/pinning.ts';
 const TTL_MS = 60_000;
 const CLIENTS = Array.from({ length: TEST_PINS_MAX_COUNT }, (_, client) => client);
 
-function createLog(level: number): TestLog {
+function createLog(level?: number): TestLog {
   const log = new TestLog(level);
   const affinity = { type: 'cookie-learn', name: 'SID', ttlMs: TTL_MS };
   const pools = ['api', 'busy'].flatMap((name) => sampleDocument(2, { name, affinity })['pools']);
@@ -55,8 +55,8 @@ function startNode(log: TestLog) {
   return Object.assign(node, { reader, pass, offer, merge });
 }
 
-it.each([6, 7])('shares pins without a quorum, and merges only the active ones at level %i', async (level) => {
-  const log = createLog(level);
+it('shares pins without a quorum, and merges only the active ones', async () => {
+  const log = createLog();
   const node = startNode(log);
   node.offer('api/b1', 1);
   for (const client of [1, 2]) node.offer('api/b2', client, PIN_REPLACES);
@@ -71,8 +71,8 @@ it.each([6, 7])('shares pins without a quorum, and merges only the active ones a
   expect([homeOf(log, 1), homeOf(log, 2)]).toEqual(['b2', undefined]);
 });
 
-it.each([6, 7])('prefers a learned pin to an earlier guess of another node at level %i', async (level) => {
-  const log = createLog(level);
+it('prefers a learned pin to an earlier guess of another node', async () => {
+  const log = createLog();
   const [guessing, learning] = [startNode(log), startNode(log)];
   guessing.hasQuorum = true;
   guessing.offer('api/b1', 1);

@@ -9,7 +9,6 @@
 import {
   backendOf,
   hashWords,
-  LEVEL_OF,
   newPinKey,
   PIN_MERGE_FLAGS,
   PIN_NEEDED,
@@ -17,7 +16,7 @@ import {
   type PendingPinsView,
 } from '@flotilla/shared';
 import { FULL_MESH_MAX_COUNT, isFullMesh } from '../../state/full-mesh.ts';
-import { clusterLevel, PIN_PARTITIONS_COUNT, type ReadonlyState } from '../../state-machine/index.ts';
+import { PIN_PARTITIONS_COUNT, type ReadonlyState } from '../../state-machine/index.ts';
 import { PinStore } from '../../state/pin-store.ts';
 import { PIN_BATCH_MS } from './limits.ts';
 import { PinBroker } from './pin-broker.ts';
@@ -28,8 +27,6 @@ export const PENDING_ROUND_MS = 250;
 const PENDING_MAX_COUNT = 262_144;
 /** A pass over the whole table takes four rounds. */
 const ROUND_PARTITIONS_COUNT = PIN_PARTITIONS_COUNT / 4;
-/** Without `pinMerging` the first committed pin wins, so a guess waits this long for another node's learned pin. */
-const GUESS_PASSES = 4;
 const SLOT = PIN_PROPOSAL_WORDS - 1;
 
 export interface PendingPinsOptions {
@@ -127,12 +124,9 @@ export class PendingPins {
       if (before.backend === backend) this.#table.set(key, { backend, expiresS, revision: before.revision });
       return false;
     }
-    const isGuess = affinity.type === 'cookie-learn' && replaces === 0 && state.pins.get(key)?.backend !== backend;
-    const waits = isGuess && clusterLevel(state) < LEVEL_OF.pinMerging;
-    const passes = waits ? GUESS_PASSES : Number(hasQuorum);
     if (before === null) this.#table.makeRoom(key);
-    const isStored = this.#table.set(key, { backend, expiresS, revision: replaces | passes });
-    return !isStored || (hasQuorum && !waits);
+    const isStored = this.#table.set(key, { backend, expiresS, revision: replaces | Number(hasQuorum) });
+    return !isStored || hasQuorum;
   }
 
   #countDown(words: readonly number[]): void {
@@ -150,10 +144,7 @@ export class PendingPins {
 
   async #commit(items: Int32Array): Promise<void> {
     const { state, propose, onSkipped } = this.#options;
-    const hasFlags = clusterLevel(state()) >= LEVEL_OF.pinMerging;
-    await propose(
-      hasFlags ? items : items.map((word, at) => (at % PIN_PROPOSAL_WORDS === SLOT ? backendOf(word) : word)),
-    );
+    await propose(items);
     const { pins } = state();
     let rejected = 0;
     for (let at = 0; at < items.length; at += PIN_PROPOSAL_WORDS) {

@@ -146,7 +146,6 @@ async function checkMember(
         : ((await api.callMember(node, { method: 'POST', ...call })) as { problems: (SteeringProblem | null)[] });
     return own.flatMap((item, at) => (problems[at] ? [{ ...item, ...problems[at], node }] : []));
   } catch (error) {
-    const isOlder = error instanceof FlotillaError && error.code === 'NOT_FOUND';
-    return unchecked(isOlder ? 'the node runs an older version' : errorText(error));
+    return unchecked(errorText(error));
   }
 }

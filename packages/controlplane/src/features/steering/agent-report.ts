@@ -2,7 +2,7 @@
  * Converts the status of the steering agent into the node's report to the cluster: the addresses that it can hold, its
  * errors and its BGP sessions.
  */
-import { LEVEL_OF, type SteeringReport } from '@flotilla/shared';
+import type { SteeringReport } from '@flotilla/shared';
 import { TEXT_MAX_CHARS } from '../../state-machine/index.ts';
 import { STEERING_REASONS_MAX } from './limits.ts';
 import type { SteeringAgentRow } from './state/tables.ts';
@@ -10,19 +10,13 @@ import type { SteeringAgentRow } from './state/tables.ts';
 type AgentFacts = Omit<SteeringAgentRow, 'session' | 'sinceMs' | 'lacking'>;
 
 /** `extraReasons` lists problems that the agent itself does not know about. */
-export function agentFacts(
-  status: SteeringReport,
-  isLeaving: boolean,
-  extraReasons: readonly string[],
-  level: number,
-): AgentFacts {
+export function agentFacts(status: SteeringReport, isLeaving: boolean, extraReasons: readonly string[]): AgentFacts {
   const { addresses, faults, secretHash, neighbors } = status;
   const addressErrors = addresses.flatMap(({ name, fault }) => (fault === '' ? [] : [`${name}: ${fault}`]));
   const cannotHoldAny = isLeaving || faults.some((fault) => fault.startsWith('cannot'));
   const foreign = addresses.flatMap((address) => (address.foreign ? [address.name] : []));
-  const isKnown = level >= LEVEL_OF.networkFacts;
-  const unreachable = addresses.flatMap((address) => (isKnown && address.isUnreachable === true ? [address.name] : []));
-  const drained = addresses.flatMap((address) => (isKnown && address.isDrained === true ? [address.name] : []));
+  const unreachable = addresses.flatMap((address) => (address.isUnreachable === true ? [address.name] : []));
+  const drained = addresses.flatMap((address) => (address.isDrained === true ? [address.name] : []));
   // Omit the intermediate session states, which would fill the log with connection attempts while a router is down.
   const bgp = neighbors.map(({ neighbor, asn, state, since, reason }) => ({
     neighbor,

@@ -1,9 +1,8 @@
 /** Keeps this node's row in the `steerers` table up to date: which virtual addresses its steering agent can hold. */
 import { isDeepStrictEqual } from 'node:util';
-import { LEVEL_OF, type SteeringReport } from '@flotilla/shared';
+import type { SteeringReport } from '@flotilla/shared';
 import { logFailure, type Logger } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../../host/cluster-host.ts';
-import { clusterLevel } from '../../state-machine/index.ts';
 import { activeSteering } from '../configuration/state/index.ts';
 import { agentFacts, unknownFacts } from './agent-report.ts';
 import { STEERING_SETTLED_MS } from './limits.ts';
@@ -77,19 +76,18 @@ export class AgentReporter {
       return isPreviousRun ? { session, ...unknownFacts(row) } : null;
     }
     const reasons = hasPortOffset && activeSteering(host.state).addresses.length > 0 ? [PORT_OFFSET_REASON] : [];
-    const level = clusterLevel(host.state);
-    const pods = level >= LEVEL_OF.podReachability ? this.#options.pods() : undefined;
-    const hasSlowDisk = level >= LEVEL_OF.steadyAddresses && performance.now() - this.#diskOverdueMs < SLOW_DISK_MS;
+    const pods = this.#options.pods();
+    const hasSlowDisk = performance.now() - this.#diskOverdueMs < SLOW_DISK_MS;
     const { unreachable, lackingCount } = this.#options.handicaps;
     const addresses = status.addresses.map((item) =>
       unreachable.includes(item.name) ? { ...item, isUnreachable: true } : item,
     );
     return {
       session,
-      ...agentFacts({ ...status, addresses }, isLeaving(), reasons, level),
+      ...agentFacts({ ...status, addresses }, isLeaving(), reasons),
       ...(pods && { pods }),
       ...(hasSlowDisk && { hasSlowDisk }),
-      ...(lackingCount > 0 && level >= LEVEL_OF.lackingNodes && { lackingCount }),
+      ...(lackingCount > 0 && { lackingCount }),
     };
   }
 }

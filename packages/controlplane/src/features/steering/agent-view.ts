@@ -79,7 +79,7 @@ export function steeredAddresses(state: ReadonlyState, node: LocalNode): Steered
     const next = planned !== null && isAllowed && isWronglyPresumedUnfit(state, node, name) ? nodeId : planned;
     const former = servingPredecessor(state, name, lease);
     const formerLink = former?.link ?? null;
-    // Another move would delay the last requests of the previous holder, or cut them below feature level 10.
+    // Another move would delay the last requests of the previous holder.
     const postponesMove = next !== null && former !== null && isFinishing(state, former.node) && isEligible(name);
     // The node could not commit that it is leaving. Renewing the lease would keep clients from a node that accepts them.
     const blocksSuccessor =

@@ -3,7 +3,7 @@
  * themselves. The contents of a flow table are opaque here.
  */
 import { setTimeout as pause } from 'node:timers/promises';
-import { FlotillaError, type FlowSyncResult } from '@flotilla/shared';
+import type { FlowSyncResult } from '@flotilla/shared';
 import type { ApiContext } from '../../api/context.ts';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import { FLOW_SYNC_RETRY_MS, FLOW_SYNC_CHECK_MS, FLOW_SYNC_TIMEOUT_MS } from './limits.ts';
@@ -27,13 +27,10 @@ async function fetchWithRetries(api: ApiContext, node: string, service: string):
   const path = `/v1/steering/memory?service=${service}`;
   const endMs = performance.now() + FLOW_SYNC_TIMEOUT_MS;
   while (performance.now() < endMs) {
-    try {
-      const response = await api.callMember(node, { method: 'GET', path, caller, timeoutMs: FLOW_SYNC_TIMEOUT_MS });
-      return (response as { readonly memory: FlowSyncResult }).memory;
-    } catch (error) {
-      // Older versions do not have this route.
-      if (error instanceof FlotillaError && error.code === 'NOT_FOUND') return 'none';
-    }
+    const response = await api
+      .callMember(node, { method: 'GET', path, caller, timeoutMs: FLOW_SYNC_TIMEOUT_MS })
+      .catch(() => null);
+    if (response !== null) return (response as { readonly memory: FlowSyncResult }).memory;
     await pause(FLOW_SYNC_RETRY_MS);
   }
   return 'silent';

@@ -9,11 +9,8 @@ import type { Caller } from '../../rpc/delegated-call.ts';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import { activeSteering, mayHold } from '../configuration/state/index.ts';
 
-/** BGP sessions by node ID. Nodes running 0.2.0 do not report `families`. */
-export type SessionsByNode = ReadonlyMap<
-  string,
-  readonly (Pick<BgpNeighborStatus, 'announced'> & Partial<Pick<BgpNeighborStatus, 'families'>>)[]
->;
+/** BGP sessions by node ID. */
+export type SessionsByNode = ReadonlyMap<string, readonly Pick<BgpNeighborStatus, 'announced' | 'families'>[]>;
 
 /**
  * Throws CONFLICT if draining node `id` would withdraw a last route. `localSessions` are the BGP sessions of this node.
@@ -55,7 +52,7 @@ export function addressesLostWith(state: ReadonlyState, id: string, sessions: Se
   const canTakeOver = (node: string, name: string, ip: string): boolean =>
     state.steerers.get(node)?.can.includes(name) === true &&
     mayHold(state, node, name) &&
-    sessions.get(node)?.some(({ families }) => families?.includes(ip.includes(':') ? 'ipv6' : 'ipv4')) === true;
+    sessions.get(node)?.some(({ families }) => families.includes(ip.includes(':') ? 'ipv6' : 'ipv4')) === true;
   const others = [...sessions.keys()].filter(
     (node) => node !== id && state.members.get(node)?.ready === true && !state.drains.has(node),
   );

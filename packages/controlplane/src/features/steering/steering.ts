@@ -36,7 +36,6 @@ import {
   STEERING_DNS_ONLY_CHECK_MS,
   WITHDRAW_CHECK_MS,
 } from './limits.ts';
-import { clusterLevel, commandLevel } from '../../state-machine/index.ts';
 import { activeSteering } from '../configuration/state/index.ts';
 import { kernelListenerErrors, newProblems } from './agent-problems.ts';
 import { AgentReporter, type Handicaps } from './agent-reporter.ts';
@@ -194,8 +193,7 @@ export class Steering {
     const { host, opened } = this.#member;
     const { publisher, settings, log } = this.#node;
     const start = this.#start;
-    if (this.#isClosed || !opened || start === undefined || clusterLevel(host.state) < commandLevel('steerer.report'))
-      return;
+    if (this.#isClosed || !opened || start === undefined) return;
     if (this.#port === null) {
       const { addresses, dns } = activeSteering(host.state);
       if (addresses.length === 0 && dns === null) return;

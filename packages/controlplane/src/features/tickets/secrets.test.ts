@@ -10,8 +10,8 @@ const keyringOf = (...keys: string[]) =>
   new Keyring({ keys: keys.map((key) => key.repeat(64)), clusterSecret: '', clusterName: 'test' });
 const KEYRING = keyringOf('1');
 
-function start(level?: number) {
-  const log = new TestLog(level);
+function start() {
+  const log = new TestLog();
   log.join('n1');
   /** Runs the leader's task, and returns whether it has proposed a command. */
   const lead = (nowMs: number, keyring = KEYRING, required = false): boolean => {
@@ -93,8 +93,8 @@ test('a leader without the encryption key never makes other nodes use a secret i
   expect(node()(expiredMs)).not.toContain(plain);
 });
 
-test('stores no secret below feature level 6, or if it must be encrypted and there is no key', () => {
-  const { lead, node } = start(5);
-  expect([lead(START_MS), start().lead(START_MS, keyringOf(), true)]).toEqual([false, false]);
+test('stores no secret if it must be encrypted and there is no key', () => {
+  const { lead, node } = start();
+  expect(lead(START_MS, keyringOf(), true)).toBe(false);
   expect(node()(START_MS)).not.toEqual(node()(START_MS));
 });

@@ -4,7 +4,7 @@ import { isTicketSecretDue, isTicketSecretExpired, TICKET_SECRET_BYTES, type Tic
 import type { Draft } from '../../host/cluster-host.ts';
 import { isSealed, type Keyring, type Opened, sealedWith } from '../../secrets/keyring.ts';
 import type { Sealing } from '../../secrets/seal-draft.ts';
-import { clusterLevel, commandLevel, type ReadonlyState } from '../../state-machine/index.ts';
+import type { ReadonlyState } from '../../state-machine/index.ts';
 import { CURRENT, PREVIOUS, type TicketSecretRow } from './state/tables.ts';
 
 const createSecret = (): string => randomBytes(TICKET_SECRET_BYTES).toString('hex');
@@ -28,7 +28,7 @@ export function rotationDraft(
   { keyring, required }: Sealing,
   nowMs: number,
 ): Extract<Draft, { readonly type: 'tickets.rotate' }> | null {
-  if (clusterLevel(state) < commandLevel('tickets.rotate') || (required && keyring.currentId === null)) return null;
+  if (required && keyring.currentId === null) return null;
   const row = state.ticketSecrets.get(CURRENT);
   const isValid = row !== undefined && !isTicketSecretExpired(row, nowMs);
   // The other nodes would ignore a replacement in plain text.

@@ -1,6 +1,6 @@
 /** The API routes that create, list and revoke tokens. */
 import { hash, randomBytes } from 'node:crypto';
-import { type ApiResponse, FlotillaError, LEVEL_OF } from '@flotilla/shared';
+import { type ApiResponse, FlotillaError } from '@flotilla/shared';
 import { closed, id } from '@flotilla/shared/schema';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import Type, { type Static } from 'typebox';
@@ -10,7 +10,6 @@ import { idParameter, originOf, ReadQuery } from '../../api/exchange.ts';
 import { fanOut } from '../../api/fan-out.ts';
 import { peerErrors } from '../../api/peer-errors.ts';
 import { routeGroup } from '../../api/route.ts';
-import { needLevel } from '../configuration/index.ts';
 import type { KnownTokens } from './known-tokens.ts';
 import { parseScope } from './scope.ts';
 import { ROLE_FIELD, scopeList } from './state/index.ts';
@@ -56,7 +55,6 @@ export function tokenRoutes(app: FastifyInstance, context: TokenContext): void {
       const { name, ttlMs, ...access } = request.body as Static<typeof CreateBody>;
       const fields = { name, ...accessOf(access), expiresAt: ttlMs === undefined ? null : Date.now() + ttlMs };
       const host = context.host();
-      await needLevel(host, LEVEL_OF.apiTokens, 'tokens in the log');
       const token = STORED_TOKEN_PREFIX + randomBytes(TOKEN_BYTES).toString('hex');
       const origin = originOf(request);
       await host.propose({ type: 'token.create', ...fields, hash: hash('sha256', token), ...origin });
@@ -71,7 +69,6 @@ export function tokenRoutes(app: FastifyInstance, context: TokenContext): void {
     async handle(request) {
       const { name } = request.params as { name: string };
       const host = context.host();
-      await needLevel(host, LEVEL_OF.apiTokens, 'tokens in the log');
       const { changed } = await host.propose({ type: 'token.revoke', name, ...originOf(request) });
       return { name, revoked: changed, unconfirmed: await unconfirmedNodes(context, request) };
     },

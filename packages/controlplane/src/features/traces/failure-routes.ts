@@ -4,10 +4,10 @@ import { closed } from '@flotilla/shared/schema';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import Type from 'typebox';
 import type { ApiContext } from '../../api/context.ts';
-import { fanOut, type PeerResult } from '../../api/fan-out.ts';
+import { fanOut } from '../../api/fan-out.ts';
 import { JOURNAL_PARAMETERS, timeOf } from '../../api/journal-query.ts';
 import { routeGroup } from '../../api/route.ts';
-import { type FailureFilter, type FailureLog, type FailureLogs, isInPeriod } from './failure-log.ts';
+import type { FailureLog, FailureLogs } from './failure-log.ts';
 import { peerErrors } from '../../api/peer-errors.ts';
 import { FAILURES_KEPT_COUNT, FAILURES_SHOWN_COUNT, FAILURES_SHOWN_MAX_COUNT } from './limits.ts';
 import { Holdings } from '../apps/index.ts';
@@ -47,10 +47,9 @@ export function failureRoutes(app: FastifyInstance, context: ApiContext, logs: F
       const own = apps === undefined ? undefined : new Holdings(context.host().state, { apps: apps.split(',') });
       const accepts = own && (({ access, time }: FailedRequest) => own.hasRequest(access, Date.parse(time)));
       const filter = { ...fields, accepts, sinceMs: timeOf('since', since), untilMs: timeOf('until', until) };
-      const others = here ? [] : await searchPeers(context, request, filter);
+      const others = here ? [] : await searchPeers(context, request);
       const newest = (log: FailureLog, list: 'items' | 'connections' | 'retried') =>
         [...log.find(filter, limit), ...others.flatMap(({ response }) => response?.[list] ?? [])]
-          .filter((failure) => isInPeriod(failure, filter))
           .sort((a, b) => b.time.localeCompare(a.time))
           .slice(0, limit);
       const { requests, connections, retried } = logs;
@@ -67,26 +66,8 @@ export function failureRoutes(app: FastifyInstance, context: ApiContext, logs: F
   });
 }
 
-/** Versions up to 0.6.0 reject `since` and `until`. They are asked again without them, so the caller must filter. */
-async function searchPeers(
-  context: ApiContext,
-  request: FastifyRequest,
-  { sinceMs = null, untilMs = null }: FailureFilter,
-) {
-  const search = (query: Query, only?: string) => {
-    const entries = Object.entries({ ...query, here: true });
-    const parameters = new URLSearchParams(entries.map(([name, value]): [string, string] => [name, String(value)]));
-    return fanOut<Failures>(context, request, { method: 'GET', path: `/v1/failures?${parameters}` }, only);
-  };
-  const { since: _since, until: _until, ...timeless } = request.query as Query;
-  const searchAgain = async (refused: PeerResult<Failures>): Promise<PeerResult<Failures>> => {
-    if (untilMs === null) return (await search(timeless, refused.id))[0] ?? refused;
-    const [result = refused] = await search({ ...timeless, limit: FAILURES_SHOWN_MAX_COUNT }, refused.id);
-    const last = result.response?.items[FAILURES_SHOWN_MAX_COUNT - 1];
-    if (last === undefined || Date.parse(last.time) < (sinceMs ?? 0)) return result;
-    return { ...result, error: `its version cannot search by time before ${last.time}; upgrade the node` };
-  };
-  const results = await search(request.query as Query);
-  if (sinceMs === null && untilMs === null) return results;
-  return Promise.all(results.map(async (result) => (result.code === 'BAD_REQUEST' ? searchAgain(result) : result)));
+function searchPeers(context: ApiContext, request: FastifyRequest) {
+  const entries = Object.entries({ ...(request.query as Query), here: true });
+  const parameters = new URLSearchParams(entries.map(([name, value]): [string, string] => [name, String(value)]));
+  return fanOut<Failures>(context, request, { method: 'GET', path: `/v1/failures?${parameters}` });
 }

@@ -1,8 +1,8 @@
 /** Routes for the current traffic. Like the series, it is collected from all nodes and needs no quorum. */
-import { type ApiResponse, type CurrentTraffic, errorText, FlotillaError, type NodeTraffic } from '@flotilla/shared';
+import { type CurrentTraffic, FlotillaError, type NodeTraffic } from '@flotilla/shared';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import type { ApiContext } from '../../api/context.ts';
-import { callerOf, ReadQuery } from '../../api/exchange.ts';
+import { ReadQuery } from '../../api/exchange.ts';
 import { fanOut, type PeerResult } from '../../api/fan-out.ts';
 import { routeGroup } from '../../api/route.ts';
 import { peerErrors } from '../../api/peer-errors.ts';
@@ -16,8 +16,6 @@ import { SERIES_PEER_TIMEOUT_MS } from './limits.ts';
 const REUSE_MIN_MS = 1_000;
 const REUSE_MAX_MS = 5_000;
 const NOT_MEASURED = 'its proxy threads do not report their counters';
-
-type Loads = ApiResponse<'GET /v1/load'>;
 
 /** `measure` returns null if the traffic of this node is unknown. */
 export function currentTrafficRoutes(
@@ -58,7 +56,7 @@ async function clusterTraffic(
 ): Promise<CurrentTraffic> {
   const call = { method: 'GET', path: '/v1/traffic/own', timeoutMs: SERIES_PEER_TIMEOUT_MS } as const;
   const [own, results] = await Promise.all([measured, fanOut(context, request, call)]);
-  const checked = await Promise.all(results.map((result) => peerTraffic(context, request, result)));
+  const checked = results.map(peerTraffic);
   // A witness has no traffic that could be missing.
   const witnesses = new Set(context.views.members().flatMap(({ id, witness }) => (witness ? [id] : [])));
   const peers = peerErrors(context, checked).filter(({ id }) => !witnesses.has(id));
@@ -71,25 +69,10 @@ async function clusterTraffic(
   };
 }
 
-async function peerTraffic(
-  context: ApiContext,
-  request: FastifyRequest,
-  result: PeerResult<unknown>,
-): Promise<PeerResult<NodeTraffic>> {
-  const { id, response } = result;
-  if (!isNodeTraffic(response)) return { ...result, response: null, error: result.error ?? 'unknown response' };
-  if (response.open !== undefined) return { ...result, response };
-  try {
-    // Versions up to 0.5.0 report their open requests only through this route.
-    const call = { method: 'GET', path: '/v1/load', timeoutMs: SERIES_PEER_TIMEOUT_MS, keepAlive: true } as const;
-    const { items } = (await context.callMember(id, { ...call, caller: callerOf(request) })) as Loads;
-    const entries = items.flatMap(({ pool, backend, open }) =>
-      open > 0 ? [[`${pool}/${backend}`, open] as const] : [],
-    );
-    return { ...result, response: { ...response, open: Object.fromEntries(entries) } };
-  } catch (error) {
-    return { ...result, response: null, error: errorText(error) };
-  }
+function peerTraffic(result: PeerResult<unknown>): PeerResult<NodeTraffic> {
+  const { response } = result;
+  if (isNodeTraffic(response)) return { ...result, response };
+  return { ...result, response: null, error: result.error ?? 'unknown response' };
 }
 
 /** Wraps a function so that its result is reused while it is pending, and for twice that time afterwards. */

@@ -152,7 +152,7 @@ it.each<[Partial<AffectedBackend>[], string]>([
   [[{ limit: 2 }, { avoided: 'slow', limit: 2 }], 'avoided: slower than its peers (n3); limit 2 (n2, n3)'],
   [[{ limit: 2 }, { limit: 3 }, { limit: 2 }], 'overloaded: limit 2 (n2, n4), 3 (n3)'],
   [[4, 1, 2, 3, 4].map((limit) => ({ limit })), 'overloaded: limit 1 to 4 (5 nodes)'],
-])('summarizes the conditions %j of an idle backend, beside an older node', async (conditions, text) => {
+])('summarizes the conditions %j of an idle backend, beside a node that reports none', async (conditions, text) => {
   const calm = { pool: 'api', backend: 'b2', avoided: null, badAgoMs: null, limit: null };
   const reporting = conditions.map(async (each) => ({ ...(await nodeTraffic({}))!, affected: [{ ...calm, ...each }] }));
   const { backends } = await merged([nodeTraffic(served(1).proxied[0]!), ...reporting]);

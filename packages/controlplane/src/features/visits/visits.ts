@@ -1,12 +1,11 @@
 /** Connects this node's visitor and holder to those of the other nodes, and gives an unreachable address away. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { LEVEL_OF, parseHostPort, type ProblemCode, problemId } from '@flotilla/shared';
+import { parseHostPort, type ProblemCode, problemId } from '@flotilla/shared';
 import { virtualIp } from '@flotilla/shared/schema';
 import type { NodeServices } from '../../node/feature.ts';
 import type { Finding } from '../../node/finding.ts';
 import type { Member } from '../../node/member.ts';
 import type { PeerChannel } from '../../rpc/peer-links.ts';
-import { clusterLevel } from '../../state-machine/index.ts';
 import { addressLease, isAvoidedByOthers, singleAddresses, standbysOf } from '../steering/state/index.ts';
 import { Avoidance } from './avoidance.ts';
 import { Holder } from './holder.ts';
@@ -174,7 +173,7 @@ export class Visits {
     const { state, nodeId } = this.#member.host;
     const members = state.members.sortedKeys();
     const visitors = members.filter((id) => state.members.get(id)?.alive === true).slice(0, VISITORS_COUNT);
-    const isUsed = singleAddresses(state).length > 0 && clusterLevel(state) >= LEVEL_OF.siteAccounts;
+    const isUsed = singleAddresses(state).length > 0;
     this.#isVisiting = visitors.includes(nodeId);
     this.#channel.connect(isUsed ? (this.#isVisiting ? members : visitors) : []);
   }

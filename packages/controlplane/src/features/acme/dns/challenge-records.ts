@@ -1,7 +1,7 @@
 /** Publishes the dns-01 challenges of one certificate in the user's DNS, and removes them. */
 import { hash } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type AcmeChallenge, LEVEL_OF } from '@flotilla/shared';
+import type { AcmeChallenge } from '@flotilla/shared';
 import {
   absolute,
   acmeChallengeFor,
@@ -10,7 +10,6 @@ import {
   enclosingZone,
   secretOfDnsProvider,
 } from '@flotilla/shared/schema';
-import { clusterLevel } from '../../../state-machine/index.ts';
 import { readSettings } from '../../configuration/state/index.ts';
 import { dnsConfig } from '../../steering/index.ts';
 import { AcmeError } from '../errors.ts';
@@ -142,9 +141,8 @@ export class ChallengeRecords {
     const zonesOf = (items: readonly string[] = []): Set<string> => new Set(items.map(absolute));
     const provided = zonesOf(readSettings(state()).dnsProviders?.map(({ zone }) => zone));
     const own = zonesOf(dnsConfig(state())?.zones.map(({ name }) => name));
-    const hasHook = dnsHook !== null && clusterLevel(state()) >= LEVEL_OF.dnsProviders;
     let name = first;
-    for (let count = 0; provided.size > 0 || hasHook; count++) {
+    for (let count = 0; provided.size > 0 || dnsHook !== null; count++) {
       if (count > ALIASES_MAX_COUNT) throw providerError(`the CNAME records of ${first} form a loop`);
       const zone = enclosingZone(name, provided.union(own));
       if (zone !== undefined && !provided.has(zone)) return null;

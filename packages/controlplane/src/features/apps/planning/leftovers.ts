@@ -1,5 +1,5 @@
 /** Decides which of the listeners, pools and certificates that apps no longer need are removed. Nothing in use is. */
-import { type ErrorDetail, FlotillaError, isSame, LEVEL_OF, type StoredListener } from '@flotilla/shared';
+import { type ErrorDetail, FlotillaError, isSame, type StoredListener } from '@flotilla/shared';
 import { type App, namesOf } from '@flotilla/shared/apps';
 import { FEATURE_LEVEL } from '../../../limits.ts';
 import { clusterLevel, type ReadonlyState } from '../../../state-machine/index.ts';
@@ -150,8 +150,7 @@ export function findLeftovers(
 /** A certificate that a file has only referred to stays stored, because a rollback needs it. */
 function isUpload(state: ReadonlyState, row: AppRow | undefined, name: string): boolean {
   const refers = (app: App): boolean => app.certificate === name && !namesOf(app.certificates ?? []).includes(name);
-  const canUnlist = clusterLevel(state) >= LEVEL_OF.apiTokens && !state.certificates.get(name)?.acme;
-  return canUnlist && row?.versions.map(appOf).some(refers) === true;
+  return !state.certificates.get(name)?.acme && row?.versions.map(appOf).some(refers) === true;
 }
 
 /**

@@ -7,7 +7,6 @@
  */
 import { type BucketAmount, QUOTA_LEASE_MS } from '@flotilla/shared';
 import type { LimitHolders } from '../../../state/limit-holders.ts';
-import { FixedClaims } from '../fixed-claims.ts';
 import { decodeBuckets, encodeBuckets } from '../messages.ts';
 import { type Call, type ExchangeOptions, IDLE_ROUND_MS, KEYS_PER_REPORT_COUNT, type Protocol } from '../protocol.ts';
 import { Vacancies } from '../vacancies.ts';
@@ -33,7 +32,6 @@ const COPY_KEYS_COUNT = 512;
 interface Link {
   readonly to: string;
   readonly session: string;
-  readonly claims: FixedClaims;
   stampMs: number;
   /** The next cell of this node's table to copy to the hub, or null if it has them all. */
   uploadFrom: number | null;
@@ -132,7 +130,6 @@ export class HubExchange implements Protocol {
         uploadFrom: 0,
         downloadFrom: 0,
         usage: null,
-        claims: new FixedClaims(),
       });
     }
     const { usage } = upstream;
@@ -142,7 +139,6 @@ export class HubExchange implements Protocol {
     const { shares } = this.#options.quotas;
     const { grant } = reply;
     upstream.usage = null;
-    upstream.claims.note(grant.caps);
     upstream.stampMs = reply.stampMs;
     upstream.downloadFrom = grant.copyFrom;
     this.#accept(grant, usage, nowMs);
@@ -192,8 +188,7 @@ export class HubExchange implements Protocol {
       isCopied: link.uploadFrom === null,
       copyFrom: update.hasHistory ? -1 : link.downloadFrom,
     };
-    const claims = link.claims.encode(quotas);
-    return { to, report: { from, update: { ...update, ...copies, claims, session, stampMs } } satisfies HubReport };
+    return { to, report: { from, update: { ...update, ...copies, session, stampMs } } satisfies HubReport };
   }
 
   #startReport(nowMs: number): { usage: BucketAmount[]; update: Update } {

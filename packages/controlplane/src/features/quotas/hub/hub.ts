@@ -95,7 +95,6 @@ export class Hub {
       buckets: from === self ? '' : encodeBuckets([...reported, ...changed, ...(part?.buckets ?? [])]),
       copyFrom: part === null ? update.copyFrom : (part.next ?? -1),
       caps: '',
-      mayRise: true,
       lagMs: nowMs - Math.min(nowMs, ...others.map(({ atMs }) => atMs)),
       urgentMs: Math.max(URGENT_MIN_MS, URGENT_PER_NODE_MS * group.filter(({ isUrgent }) => isUrgent).length),
     };

@@ -20,7 +20,8 @@ const UpdateSchema = Type.Object({
   isCopied: Type.Boolean(),
   hasHistory: Type.Boolean(),
   copyFrom,
-  claims: numbers,
+  /** Always empty. The previous release requires the field. */
+  claims: Type.Optional(numbers),
   isUrgent: Type.Boolean(),
 });
 export type Update = Static<typeof UpdateSchema>;
@@ -37,9 +38,8 @@ export interface Grant {
   /** The hub's buckets for the reported keys, the recently changed keys and the requested part of its table. */
   readonly buckets: string;
   readonly copyFrom: number;
-  /** For nodes before feature level 8: the connection caps that differ from the fixed share. */
-  readonly caps: string;
-  readonly mayRise: boolean;
+  /** Always empty. The previous release requires the field. */
+  readonly caps?: '';
   /** The minimum interval between urgent reports. */
   readonly urgentMs: number;
   /** The buckets include all that the other nodes had admitted this long ago. */
@@ -64,7 +64,5 @@ function isGrant(value: unknown): boolean {
   const hasNumbers = [grant.groupCount, grant.weight, grant.copyFrom, grant.urgentMs, grant.lagMs].every(
     Number.isFinite,
   );
-  return (
-    hasNumbers && Array.isArray(grant.absent) && typeof grant.buckets === 'string' && typeof grant.caps === 'string'
-  );
+  return hasNumbers && Array.isArray(grant.absent) && typeof grant.buckets === 'string';
 }

@@ -1,13 +1,5 @@
 /** Builds the zones that the DNS server serves. `name-status.ts` describes them for the API. */
-import {
-  type DnsEndpoint,
-  type DnsName,
-  type DnsRecordConfig,
-  type DnsView,
-  type DnsZone,
-  type DnsZoneConfig,
-  LEVEL_OF,
-} from '@flotilla/shared';
+import type { DnsEndpoint, DnsName, DnsRecordConfig, DnsView, DnsZone, DnsZoneConfig } from '@flotilla/shared';
 import {
   absolute,
   enclosingZone,
@@ -18,7 +10,7 @@ import {
   recordName,
   siteNameServers,
 } from '@flotilla/shared/schema';
-import { clusterLevel, type ReadonlyState } from '../../../state-machine/index.ts';
+import type { ReadonlyState } from '../../../state-machine/index.ts';
 import { dnsSerial } from '../state/dns.ts';
 import { dnsConfig, sharedDigest } from './config.ts';
 import { type DnsOverlay, endpoint, endpointsOf, NO_OVERLAY, nodeEndpoints } from './endpoints.ts';
@@ -67,8 +59,7 @@ function zoneView(zone: DnsZoneConfig, context: Context): DnsZone {
   for (const { id, hosts } of nameServers.length === 0 ? defaultNameServers(zone, context.state) : []) {
     const server = `${id}.${NAME_SERVERS_LABEL}.${name}`;
     if (server.length > NAME_MAX_CHARS) continue;
-    if (nameServers.length < NODE_NAME_SERVERS_MAX_COUNT || clusterLevel(context.state) < LEVEL_OF.nameServerLimit)
-      nameServers.push(server);
+    if (nameServers.length < NODE_NAME_SERVERS_MAX_COUNT) nameServers.push(server);
     if (!isOwn(server)) continue;
     const set = `${isSharedZone(zone) ? 'server' : 'node'} ${id}`;
     context.sets[set] = [endpoint({ id, hosts })];

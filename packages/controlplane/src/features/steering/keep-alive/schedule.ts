@@ -1,8 +1,7 @@
 /** Decides which renewals also go through the log, and for how long. Pure, so that the simulation can use it. */
-import { LEVEL_OF } from '@flotilla/shared';
 import { LEASE_DEFAULT_MS } from '@flotilla/shared/schema';
 import { RENEW_EVERY_MS, STORE_ABSENT_MAX_MS } from '../limits.ts';
-import { clusterLevel, type ReadonlyState } from '../../../state-machine/index.ts';
+import type { ReadonlyState } from '../../../state-machine/index.ts';
 import { steeringOf } from '../../configuration/state/index.ts';
 
 /** A keep-alive is missing after this many intervals. */
@@ -14,8 +13,7 @@ const LOG_RENEWAL_MAX_MS = 1_000;
 
 /** The interval of renewals in the log while keep-alives work. Every node applies them, so many holders send fewer. */
 export function logRenewalEveryMs(state: ReadonlyState): number {
-  if (state.members.size <= HOLDERS_PER_INTERVAL_COUNT || clusterLevel(state) < LEVEL_OF.sparseRenewals)
-    return RENEW_EVERY_MS;
+  if (state.members.size <= HOLDERS_PER_INTERVAL_COUNT) return RENEW_EVERY_MS;
   const holders = new Set<string>();
   for (const [, { holder, keepAlive }] of state.leases.entries()) if (keepAlive !== undefined) holders.add(holder);
   const intervals = Math.max(1, Math.ceil(holders.size / HOLDERS_PER_INTERVAL_COUNT));
@@ -61,7 +59,7 @@ export function isKeepAliveMissed(
  */
 export function fallbackFields(state: ReadonlyState, hasStore: boolean): { readonly minTtlMs?: number } {
   const isShort = steeringOf(state).leaseMs < LEASE_DEFAULT_MS;
-  return hasStore && isShort && clusterLevel(state) >= LEVEL_OF.minimumLeaseTtl ? { minTtlMs: LEASE_DEFAULT_MS } : {};
+  return hasStore && isShort ? { minTtlMs: LEASE_DEFAULT_MS } : {};
 }
 
 /**

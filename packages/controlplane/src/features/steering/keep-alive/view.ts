@@ -6,7 +6,7 @@ import {
   STORE_ABSENT_MAX_MS,
   STORE_VOTERS_MAX_COUNT,
 } from '../limits.ts';
-import { clusterLevel, commandLevel, type ReadonlyState } from '../../../state-machine/index.ts';
+import type { ReadonlyState } from '../../../state-machine/index.ts';
 import { steeringOf } from '../../configuration/state/index.ts';
 import { keepAliveLeases, type KeepAliveTerms, leaseVoters, tokenAt, withSlackMs } from '../../locks/state/index.ts';
 import type { AddressLease, LeaseView } from './protocol.ts';
@@ -19,7 +19,7 @@ export interface LocalView extends Pick<LeaseView, 'isCaughtUp' | 'own'> {
 
 export function leaseView(state: ReadonlyState, local: LocalView): LeaseView {
   const { isCaughtUp, own } = local;
-  const leases = clusterLevel(state) >= commandLevel('lease.terms') ? addressLeases(state) : [];
+  const leases = addressLeases(state);
   const wanted = wantedTerms(state, local);
   // After `leaseMs` was raised, the shorter terms still apply until their holder has replaced them.
   const shortestMs = Math.min(wanted.ttlMs, ...leases.map(({ keepAlive }) => keepAlive?.ttlMs ?? Infinity));

@@ -1,27 +1,15 @@
 /**
- * Reads and writes the owners of hosts in the forms that feature levels below 8 use: the stored routes of Ingresses, and
+ * Reads the owners of hosts in the forms that feature levels below 8 use: the stored routes of Ingresses, and
  * the status messages of Gateway API routes. A new leader imports them once, and only for hosts without a stored owner.
  */
-import type { Resource, ResourceValues } from '@flotilla/controlplane/provider';
-import { redirectsAtHome, scopeOf } from './gateway/claims.ts';
-import { keyOf, namespaceOf, type Route, ROUTE_KINDS } from './gateway/types.ts';
-import { type HostOwner, type HostOwners, storedOwners, type Submission, withoutHostsOf } from './host-owners.ts';
-import type { Objects } from './translator.ts';
+import type { ResourceValues } from '@flotilla/controlplane/provider';
+import { redirectsAtHome, scopeOf } from '../gateway/claims.ts';
+import { keyOf, namespaceOf, type Route, ROUTE_KINDS } from '../gateway/types.ts';
+import { type HostOwner, type HostOwners, storedOwners, type Submission, withoutHostsOf } from '../host-owners.ts';
+import type { Objects } from '../translator.ts';
 
 /** Errors come first in the message, and can quote the route. Only the end is entirely our own text. */
 const HOSTS_AT_END = /Host names: ([-a-z0-9.*, ]+)$/;
-/** Sorts after all other routes, which matters while the listener is being removed or added. */
-const LAST_ORDER = '3';
-
-/** Ends the message of a route's Accepted condition. Older versions parse it, so its format must not change. */
-export const hostsMessage = (hosts: readonly string[]): string => `Host names: ${hosts.join(', ')}`;
-
-/** Records the owner of a host whose IngressClass has no listener. The cluster rejects this route, but stores it. */
-export function placeholderRoute({ scope, host, namespace, object }: HostOwner): Resource {
-  const route = { match: host === '*' ? {} : { host }, respond: { status: 503 } };
-  const name = `${scope} ${host} Ingress ${namespace}`;
-  return { kind: 'route', name, object, value: { listener: scope, order: LAST_ORDER, route } };
-}
 
 /** Returns the stored owners, and those that only the routes of Ingresses show. */
 export function submittedOwners(submissions: readonly Submission[]): HostOwners {
