@@ -14,7 +14,6 @@ import {
 } from '@flotilla/shared/runtime';
 import type { Credentials } from '../ports.ts';
 
-/** `warnFrom` is optional in the API only because older nodes lack it. */
 export type LocalAge = CertificateAge & { readonly warnFrom: string };
 
 interface ConfiguredFacts extends Pick<LocalAge, 'validTo' | 'warnFrom'> {

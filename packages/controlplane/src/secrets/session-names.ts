@@ -37,7 +37,7 @@ export function sessionName(state: ReadonlyState, pool: string, key: string): st
 /** Caches the pools that learned their sessions in a stored revision, because a list can have 10,000 keys. */
 const previousPools = new WeakMap<object, { readonly revision: number; readonly names: ReadonlySet<string> }>();
 
-/** Until the cluster reaches feature level 7, only the history shows that keys were learned. */
+/** The history also shows the pools that have learned keys without the state having a record of it. */
 function mayHaveLearnedKeys(state: ReadonlyState, pool: string): boolean {
   if (callHooks(state, 'hasSecretSessions', state, pool).includes(true)) return true;
   const { history, meta } = state;

@@ -66,15 +66,13 @@ test('verifies backends with the CAs of the system', () => {
   expect(translate(...WEB, system).config().pools).toMatchObject([{ upstream: { tls: { verify: true, ca: null } } }]);
 });
 
-test('verifies subjectAltNames in place of the hostname, except in a pool that an upgrade must keep serving', () => {
+test('verifies subjectAltNames in place of the hostname', () => {
   const uri = { type: 'URI', uri: 'spiffe://x.test/app' };
   const manifests = [...WEB, policy('p', { subjectAltNames: [uri, { type: 'Hostname', hostname: 'p.test' }] })];
   const [pool] = translate(...manifests).config().pools;
   expect(pool?.upstream.tls).toMatchObject({ serverName: 'p.test', subjectAltNames: [uri.uri, 'p.test'] });
   expect(reasonsOf(manifests)).toBe('Accepted ResolvedRefs');
-  const upgrading = { poolsBeforeAltNames: new Set([pool?.name ?? '']) };
-  expect(translateWith(upgrading, ...manifests).config().pools[0]?.upstream.tls).not.toHaveProperty('subjectAltNames');
-  const onlyUri = translateWith(upgrading, ...WEB, policy('p', { subjectAltNames: [uri] }));
+  const onlyUri = translate(...WEB, policy('p', { subjectAltNames: [uri] }));
   expect(onlyUri.config().pools[0]?.upstream.tls?.subjectAltNames).toEqual([uri.uri]);
 });
 

@@ -5,6 +5,7 @@
  */
 import { scrypt } from 'node:crypto';
 import { promisify } from 'node:util';
+import { COMPACTS_WITHOUT_RECORD } from '../migrations/compaction.ts';
 import type { Pair, Store } from '../port.ts';
 import { ownerKey, parse } from './records.ts';
 import { WrongStore } from './wrong-store.ts';
@@ -14,7 +15,7 @@ const PROOF_BYTES = 32;
 interface OwnerRecord {
   /** A slow hash of the cluster secret, so that reading the database does not help much in guessing it. */
   readonly proof: string;
-  /** Clusters of version 0.2.0 compact the history of etcd unless told otherwise, and keep doing so. */
+  /** Whether the cluster compacts the history of etcd unless told otherwise. False for a new cluster. */
   readonly compactsByDefault: boolean;
 }
 
@@ -59,7 +60,7 @@ export class Ownership {
   async update(cluster: string): Promise<boolean> {
     const [secret] = this.#secrets();
     const record = await this.#read(cluster);
-    const compactsByDefault = record?.compactsByDefault ?? true;
+    const compactsByDefault = record?.compactsByDefault ?? COMPACTS_WITHOUT_RECORD;
     if (record?.proof !== (await this.#proof(cluster)))
       await this.#store.put(await this.#pair(cluster, compactsByDefault));
     this.#recorded = secret;

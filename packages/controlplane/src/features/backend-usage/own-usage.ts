@@ -22,7 +22,7 @@ export function unseen(node: string, status: 'pending' | 'dead', reason: string)
   return { node, status, reason, open: null, othersInService: null };
 }
 
-export const behind = (node: string): NodeUsage => unseen(node, 'pending', 'the change is not active yet');
+const behind = (node: string): NodeUsage => unseen(node, 'pending', 'the change is not active yet');
 
 export async function ownUsage(node: NodeServices, ref: BackendRef, index: number): Promise<NodeUsage> {
   const { api, publisher } = node;

@@ -80,7 +80,7 @@ interface JudgedWrite<T> {
 }
 
 /** Judges the write again if a change of an app overtakes it. */
-export async function commitJudged<T>(host: ClusterHost, { draft, first, judge, commit }: JudgedWrite<T>) {
+export async function commitJudged<T>({ draft, first, judge, commit }: JudgedWrite<T>) {
   // A rollback needs no decision, and a document with copies of apps has its own precondition.
   const isConditional = draft.type !== 'config.rollback' && !('ifApps' in draft);
   for (let attempt = 0; ; attempt++) {

@@ -86,7 +86,7 @@ export async function submit(
   const isPartial = isLarge && plan !== null;
   const last = isPartial && draft.type === 'config.replace' ? await commitInSteps(host, draft, plan) : draft;
   checkSingleRoute(host.state, draft, force);
-  const { written, affectedApps } = await commitJudged(host, {
+  const { written, affectedApps } = await commitJudged({
     draft: last,
     first,
     judge,

@@ -1,5 +1,6 @@
 /** Reports deployments and shifts that were rejected or have stopped halfway. */
-import { isInService, isMarkerOf, MARKER_START, problemId } from '@flotilla/shared';
+import { isInService, problemId } from '@flotilla/shared';
+import { hasMarker, type Marked, markedBackends } from '../../migrations/deployments/markers.ts';
 import { type Finding, WORK_GRACE_MS } from '../../node/finding.ts';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import { idOf, isHeld, isSplit, isTouched, openRows, poolOf, releasesWhere, routesUsing } from './state/reads.ts';
@@ -80,24 +81,6 @@ function ofShift(state: ReadonlyState, row: DeploymentRow, shift: Shift): Findin
   };
 }
 
-interface Marked {
-  readonly key: string;
-  readonly isRejected: boolean;
-  readonly sinceLogMs: number;
-}
-
-/** Returns the backends that are out of service with the marker of an older `flotilla deploy`, which is a lease. */
-function markedBackends({ leases, backends }: ReadonlyState): Marked[] {
-  const markers = [...leases.entries()].filter(([, { holder }]) => holder.startsWith(MARKER_START));
-  if (markers.length === 0) return [];
-  return [...backends.entries()].flatMap(([key, { config, enabledSinceMs }]) => {
-    if (config.state === 'enabled') return [];
-    const [, marker] =
-      markers.find(([name, { holder }]) => isMarkerOf(name, holder, { target: key, enabledSinceMs })) ?? [];
-    return marker ? { key, isRejected: marker.holder.includes('; failed '), sinceLogMs: marker.grantedMs } : [];
-  });
-}
-
 function ofMarkers(pool: string, backends: readonly Marked[]): Finding {
   const isRejected = backends.some((backend) => backend.isRejected);
   return {
@@ -113,9 +96,5 @@ function ofMarkers(pool: string, backends: readonly Marked[]): Finding {
 /** Whether enabling a backend would disturb a deployment, or put a release into service that has not passed one. */
 export function hasDoubtfulRelease(state: ReadonlyState, key: string): boolean {
   const row = state.backendReleases.get(key);
-  const enabledSinceMs = state.backends.get(key)?.enabledSinceMs ?? 0;
-  return (
-    (row !== undefined && (row.release !== 'previous' || isHeld(state, key, row))) ||
-    [...state.leases.entries()].some(([name, { holder }]) => isMarkerOf(name, holder, { target: key, enabledSinceMs }))
-  );
+  return (row !== undefined && (row.release !== 'previous' || isHeld(state, key, row))) || hasMarker(state, key);
 }

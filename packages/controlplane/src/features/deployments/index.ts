@@ -4,8 +4,8 @@
  * @dependsOn configuration, discovery, guards, locks
  */
 import type { Feature } from '../../node/feature.ts';
-import { renewMarkers } from './deploy-markers.ts';
 import { deploymentFindings } from './findings.ts';
+import { renewMarkers } from './renew-markers.ts';
 import { deploymentRoutes } from './routes.ts';
 
 export { hasDoubtfulRelease } from './findings.ts';

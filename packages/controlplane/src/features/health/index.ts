@@ -26,7 +26,6 @@ import { Prober, type ProberOptions } from './prober.ts';
 import { RejectingBackends } from './rejecting-backends.ts';
 import { healthRoutes } from './routes.ts';
 import { isReturningMaster, isStarting } from './state/admission.ts';
-import { hasFailureKinds } from './state/checks.ts';
 import { observes } from './state/observer-sets.ts';
 import { storedReach } from './state/reads.ts';
 import { probeTargets } from './target.ts';
@@ -104,7 +103,6 @@ export function healthWith(node: NodeServices, runProbe: typeof probe): ReturnTy
         observer.repeatAll();
         machines.recheck();
       };
-      const reportKinds = kindReports(host, prober, onOpinion);
       return {
         start: () => observer.start(),
         findings: () => rejecting.findings(host.state, prober),
@@ -129,7 +127,6 @@ export function healthWith(node: NodeServices, runProbe: typeof probe): ReturnTy
         },
         onNodeRound() {
           if (member.opened) plan.review();
-          reportKinds();
           if (isReportDue(member, plan)) observer.hurry();
           machines.setScope(plan.needsAllResults);
           if (!overlay.isIdle || machines.isDisputed || member.work.condition !== 'working') updates.request();
@@ -213,16 +210,6 @@ function newObserver(member: Member, prober: Prober, plan: CheckPlan, log: Logge
       return row?.fresh === true ? (row.heartbeatScale ?? 1) : 1;
     },
   });
-}
-
-/** Returns a function that reports the kinds of failures once the feature level allows it, as earlier reports had none. */
-function kindReports(host: Member['host'], prober: Prober, report: (opinion: Opinion) => void): () => void {
-  let isDone = false;
-  return () => {
-    if (isDone || !hasFailureKinds(host.state)) return;
-    isDone = true;
-    for (const opinion of prober.opinions()) if (opinion.failure !== undefined) report(opinion);
-  };
 }
 
 function isReportDue({ host }: Member, { reach }: CheckPlan): boolean {

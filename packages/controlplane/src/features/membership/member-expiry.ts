@@ -1,14 +1,10 @@
-/**
- * Lets an expired node rejoin through an external log store, and expires members of such a cluster below feature
- * level 7. At those levels, only the audit trail tells an expiry from a removal. From level 7 on, see `departures.ts`.
- */
+/** Lets an expired node rejoin through an external log store. `departures.ts` decides which members expire. */
 import { type ClusterHost, nameOf, replicasOf } from '../../host/cluster-host.ts';
-import type { ReadonlyState } from '../../state-machine/index.ts';
 import { Durations } from '../../host/durations.ts';
+import { wasExpired } from '../../migrations/membership/expired-members.ts';
 import { changeMembers } from './membership.ts';
 import { absenceOf } from './state/absence.ts';
 
-const NODE_AUTHOR = 'node:';
 /** How long an expired replica may stay in the configuration without a heartbeat or a row, as it does while it rejoins. */
 export const REJOIN_MAX_MS = 10_000;
 
@@ -23,7 +19,7 @@ export class MemberExpiry {
     this.#afterMs = afterMs;
   }
 
-  /** Leader task that removes at most one expired member. Returns its id, or null. */
+  /** Leader task that removes at most one expired replica that has not completed its return. Returns its id, or null. */
   async run(): Promise<string | null> {
     const host = this.#host;
     const { store, conf, linked, term } = host.status();
@@ -33,13 +29,8 @@ export class MemberExpiry {
       if (!linked.includes(replica) && wasExpired(host.state, nameOf(replica))) timeoutsMs.set(replica, REJOIN_MAX_MS);
     const [replica] = this.#durations.overdue(timeoutsMs, term, performance.now());
     if (replica === undefined) return null;
-    const id = nameOf(replica);
-    // The row goes first, because that records the reason. If this leader died after the other step alone, the member
-    // would conclude that an operator had removed it.
-    if (host.state.members.has(id)) await host.proposeAsLeader({ type: 'member.remove', id, source: '' });
-    if (!host.state.members.has(id) && replicasOf(host.status().conf).includes(replica))
-      await changeMembers(host, [{ op: 'remove', id: replica }]);
-    return id;
+    await changeMembers(host, [{ op: 'remove', id: replica }]);
+    return nameOf(replica);
   }
 }
 
@@ -54,12 +45,4 @@ export async function rejoin(host: ClusterHost): Promise<boolean> {
   else if (absence !== 'returning' && !wasExpired(host.state, id)) return false;
   await changeMembers(host, [{ op: 'add-voter', id: host.raft.replica }]);
   return true;
-}
-
-function wasExpired(state: ReadonlyState, id: string): boolean {
-  if (state.members.has(id) || state.absentMembers.has(id)) return false;
-  const removals = [...state.audit.entries()].filter(
-    ([, { action, target }]) => action === 'member.remove' && target === id,
-  );
-  return removals.at(-1)?.[1].author.startsWith(NODE_AUTHOR) === true;
 }

@@ -1,6 +1,6 @@
 /**
  * Reports the steps that the proxy threads take when memory runs out. They decide without the control thread, which
- * only provides their shared memory, because the supervisor may be an older one after an upgrade in place.
+ * only provides their shared memory, because the supervisor may be that of the previous release after an upgrade in place.
  */
 import { allocateMemoryReports, countOpenItems, MEMORY_PRESSURES } from '@flotilla/shared';
 import { alignedInterval, readMemory } from '@flotilla/shared/runtime';

@@ -8,7 +8,7 @@ import type { SiteReport } from './message.ts';
 import type { SitePlan } from './plan.ts';
 
 /** Whether a connection to this port reaches a backend even if the client sends nothing. */
-export function reachesBackend({ listeners }: ReadonlyState, port: number): boolean {
+function reachesBackend({ listeners }: ReadonlyState, port: number): boolean {
   for (const [, listener] of listeners.entries())
     if (listener.protocol === 'tcp' && !listener.tls && commonPortCount(listener, { port }) > 0) return true;
   return false;

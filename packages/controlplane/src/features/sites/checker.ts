@@ -3,9 +3,7 @@ import { Agent } from 'node:https';
 import { errorText, formatHostPort } from '@flotilla/shared';
 import { sendRequest } from '@flotilla/shared/runtime';
 import { networkErrorText } from '../../rpc/network-error.ts';
-import type { ReadonlyState } from '../../state-machine/index.ts';
 import { probeConnection } from '../health/index.ts';
-import { reachesBackend } from './check-ports.ts';
 import { type SiteKey, TLS_OPTIONS } from './keys.ts';
 import type { Knowledge } from './knowledge.ts';
 import {
@@ -55,18 +53,17 @@ export class Checker {
   }
 
   /** Starts the checks that are due. Must be called at each tick. */
-  run(nowMs: number, state: ReadonlyState): void {
+  run(nowMs: number): void {
     const { servers, site } = this.#knowledge.plan;
     for (const check of servers) if (this.#isDue(check, nowMs)) void this.#read(check);
     for (const check of this.#knowledge.addressChecks)
-      if (check.site !== site && this.#isDue(check, nowMs) && this.#isSafe(check, state)) this.#connect(check);
+      if (check.site !== site && this.#isDue(check, nowMs) && this.#isReported(check)) this.#connect(check);
   }
 
-  /** Only a port that the site has reported is checked. A site of an older version probably has this site's listeners. */
-  #isSafe({ site, port }: Check, state: ReadonlyState): boolean {
-    const { names = {}, hasSafeCheckPorts = false } = this.#knowledge.report(site)?.report ?? {};
-    const isReported = Object.values(names).some(({ checkPort }) => checkPort === port);
-    return isReported && (hasSafeCheckPorts || !reachesBackend(state, port));
+  /** Only a port that the site has reported is checked. */
+  #isReported({ site, port }: Check): boolean {
+    const { names = {} } = this.#knowledge.report(site)?.report ?? {};
+    return Object.values(names).some(({ checkPort }) => checkPort === port);
   }
 
   /** Reads all reports now. Resolves when each site has responded, or when all of its name servers have failed. */

@@ -24,7 +24,7 @@ const ReportSchema = Type.Object({
   index: count,
   digest: text,
   readyNodes: count,
-  /** Set by versions that report no `checkPort` whose connections reach a backend. */
+  /** Always true: no `checkPort` reaches a backend. Without it, the previous release skips some checks. */
   hasSafeCheckPorts: Type.Optional(Type.Boolean()),
   requestsPerSecond: countOrNull,
   connections: countOrNull,

@@ -17,7 +17,7 @@ export const RANKS = {
 } as const;
 type Rank = (typeof RANKS)[keyof typeof RANKS];
 
-/** Older sites report their number of healthy backends only in this message, so its wording must not change. */
+/** Sites report their number of healthy backends only in this message, so its wording must not change. */
 const HAS_SOME_BACKENDS = /^pool \S+ has [1-9]\d* healthy backends? and needs/;
 /** Ends the shortage of a pool whose failed backends still get requests. */
 export const FAILS_OPEN = '; it uses the failed ones (failOpen)';

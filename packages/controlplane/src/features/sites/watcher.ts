@@ -86,7 +86,7 @@ export class SiteWatcher {
       this.#isSettling = true;
       void this.refresh().then(() => (this.#isSettling = false));
     }
-    this.checker.run(nowMs, this.#options.member.host.state);
+    this.checker.run(nowMs);
     this.#update(!this.#isSettling);
     this.#notify();
   }

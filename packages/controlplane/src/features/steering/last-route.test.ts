@@ -21,7 +21,11 @@ beforeEach(() => {
 type Session = { announced: string[]; families?: ('ipv4' | 'ipv6')[] };
 
 function lostWithN1(sessions: Record<string, Session>): string[] {
-  return addressesLostWith(log.state, 'n1', new Map(Object.entries(sessions).map(([id, session]) => [id, [session]])));
+  return addressesLostWith(
+    log.state,
+    'n1',
+    new Map(Object.entries(sessions).map(([id, session]) => [id, [{ families: [], ...session }]])),
+  );
 }
 
 it('finds the anycast addresses that no other node announces', () => {

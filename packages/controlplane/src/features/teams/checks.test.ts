@@ -5,7 +5,7 @@ import { expect, it } from 'vitest';
 import { Holdings } from '../apps/index.ts';
 import { AppLog } from '../apps/testing/app-log.ts';
 import type { Call } from './call.ts';
-import { isOwnLock, purge } from './checks.ts';
+import { lock, purge, unlock } from './checks.ts';
 
 it('lets a token purge the names that its apps serve, and only the wildcards that they have', () => {
   const log = new AppLog();
@@ -26,15 +26,19 @@ it('lets a token purge the names that its apps serve, and only the wildcards tha
   expect(allowedFor('blog')).toEqual(['BLOG.w.test.']);
 });
 
-it('lets a token take the leases with which an older command deploys its backends, and no others', () => {
+it('lets a token release the stored markers of its own backends, but not take them', () => {
   const log = new AppLog();
   for (const app of ['shop', 'blog'])
     log.apply({ app, hosts: [`${app}.test`], backends: [{ id: 'b1', address: '10.0.0.1:80' }] });
   const own = new Holdings(log.state, { apps: ['shop'] });
-  const allowed = ['shop/b1', 'shop/b2', 'blog/b1'].map(
-    (target) => ['', RELEASE_RECORD].filter((kind) => isOwnLock(own, deployLeaseName(target, kind))).length,
-  );
-  expect(allowed).toEqual([2, 0, 0]);
+  const call = (target: string, kind = '') =>
+    ({ own, params: { name: deployLeaseName(target, kind) } }) as unknown as Call;
+  for (const kind of ['', RELEASE_RECORD]) {
+    expect(() => unlock(call('shop/b1', kind))).not.toThrow();
+    expect(() => lock(call('shop/b1', kind))).toThrow('can take only');
+    for (const target of ['shop/b2', 'blog/b1']) expect(() => unlock(call(target, kind))).toThrow('can release only');
+  }
+  expect(() => lock(call('shop'))).not.toThrow();
 });
 
 it("refuses the purge of a wildcard that would reach another's cached site", () => {

@@ -3,7 +3,6 @@ import { canonicalHost, deployLeasePrefix, isObject, RELEASE_RECORD, sharedServe
 import { siteOf, widerHosts } from '@flotilla/shared/apps';
 import { deployLeaseName } from '@flotilla/shared/runtime';
 import { isSealed } from '../../secrets/keyring.ts';
-import { LEASES_MAX_COUNT } from '../../state/limits.ts';
 import { backendKey } from '../../state-machine/index.ts';
 import type { Holdings, ItemKind } from '../apps/index.ts';
 import { routedSites } from '../cache/state/index.ts';
@@ -87,7 +86,7 @@ export const upload =
       );
   };
 
-/** The command of 0.7.0 also keeps two leases for each backend. */
+/** Includes the two leases of each backend that stored data may have, which a deployment reads and then deletes. */
 export function isOwnLock(own: Holdings, name: string): boolean {
   const isFor = (subject: string, kinds: readonly string[]): boolean =>
     name.startsWith(deployLeasePrefix(subject)) && kinds.some((kind) => deployLeaseName(subject, kind) === name);
@@ -101,11 +100,13 @@ const isPoolLock = (own: Holdings, name: string): boolean =>
   own.namesOf('pool').some((pool) => deployLeaseName(pool) === name);
 
 export function lock({ own, params }: Call): void {
-  const [name, { leases }] = [textOf(params['name']), own.state];
-  if (!isOwnLock(own, name)) throw outOfScope('a token for apps can take only the locks of its deployments');
-  // Virtual addresses need leases too, so the backends of teams must not use them up.
-  if (leases.size >= LEASES_MAX_COUNT / 2 && !leases.has(name) && !isPoolLock(own, name))
-    throw outOfScope('the cluster has too many leases for this; deploy with a newer command');
+  if (!isPoolLock(own, textOf(params['name'])))
+    throw outOfScope('a token for apps can take only the locks of its deployments');
+}
+
+export function unlock({ own, params }: Call): void {
+  if (!isOwnLock(own, textOf(params['name'])))
+    throw outOfScope('a token for apps can release only the locks of its deployments');
 }
 
 const hasDeployment = (own: Holdings, id: unknown): boolean =>

@@ -108,7 +108,7 @@ export const RULES: { readonly [E in Endpoint]?: Rule<ApiResponse<E>> } = {
   'GET /v1/leases': { show: view.only(({ name }: { name: string }, { own }) => check.isOwnLock(own, name)) },
   'POST /v1/leases/:name': { ...ofLock, body: 'holder ttlMs' },
   'PUT /v1/leases/:name': { ...ofLock, body: 'token' },
-  'DELETE /v1/leases/:name': { ...ofLock, query: 'token' },
+  'DELETE /v1/leases/:name': { ...all, query: 'token', check: check.unlock },
 
   'POST /v1/cache/purge': { ...all, body: 'host pathPrefix', check: check.purge },
 

@@ -66,7 +66,7 @@ export class FailureLog {
   }
 }
 
-export function isInPeriod({ time }: FailedRequest, { sinceMs = null, untilMs = null }: FailureFilter): boolean {
+function isInPeriod({ time }: FailedRequest, { sinceMs = null, untilMs = null }: FailureFilter): boolean {
   return (sinceMs === null || Date.parse(time) >= sinceMs) && (untilMs === null || Date.parse(time) < untilMs);
 }
 

@@ -141,8 +141,9 @@ export class ChallengeRecords {
     const zonesOf = (items: readonly string[] = []): Set<string> => new Set(items.map(absolute));
     const provided = zonesOf(readSettings(state()).dnsProviders?.map(({ zone }) => zone));
     const own = zonesOf(dnsConfig(state())?.zones.map(({ name }) => name));
+    const hasHook = dnsHook !== null;
     let name = first;
-    for (let count = 0; provided.size > 0 || dnsHook !== null; count++) {
+    for (let count = 0; provided.size > 0 || hasHook; count++) {
       if (count > ALIASES_MAX_COUNT) throw providerError(`the CNAME records of ${first} form a loop`);
       const zone = enclosingZone(name, provided.union(own));
       if (zone !== undefined && !provided.has(zone)) return null;

@@ -1,5 +1,5 @@
 /** Tests how the kinds of failed checks combine into that of a verdict, and what routing makes of it. */
-import { type FailureKind, gradeBackend, LEVEL_OF } from '@flotilla/shared';
+import { type FailureKind, gradeBackend } from '@flotilla/shared';
 import { expect, it } from 'vitest';
 import { sampleDocument, TestLog } from '../../../state-machine/testing/log.ts';
 import { observeFields } from '../observer.ts';
@@ -9,8 +9,8 @@ import { readHealthNow } from './current-health.ts';
 
 const KINDS: Record<string, FailureKind> = { b: 'busy', f: 'busy', d: 'dead', o: 'other-role' };
 
-function start(observers = 'majority', level?: number) {
-  const log = new TestLog(level);
+function start(observers = 'majority') {
+  const log = new TestLog();
   log.run({ type: 'config.replace', document: sampleDocument(1, { health: { observers } }) });
   log.join('n1', 'n2', 'n3');
   /** One letter for each node: up, full but up, busy, dead or other role. */
@@ -66,13 +66,4 @@ it('reports that a server is full although it is up', () => {
   expect(health().reason).toBe('3 of 3 observers see it up; it is full, and refuses further connections');
   vote('uuu');
   expect(health().reason).toBe('3 of 3 observers see it up');
-});
-
-it('stores no kinds below their feature level', () => {
-  const { log, vote, grade } = start('majority', LEVEL_OF.failureKinds - 1);
-  vote('bbb');
-  expect(JSON.stringify([log.state.verdicts.get('api/b1'), log.state.observations.get('api/b1')])).not.toContain(
-    'failure',
-  );
-  expect(grade().keepsOpen).toBe(false);
 });

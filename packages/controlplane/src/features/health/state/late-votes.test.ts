@@ -1,5 +1,4 @@
 /** Tests how a node that a busy backend still serves outweighs the timeouts of the others. */
-import { LEVEL_OF } from '@flotilla/shared';
 import { expect, it } from 'vitest';
 import { sampleDocument, TestLog } from '../../../state-machine/testing/log.ts';
 import { observeFields } from '../observer.ts';
@@ -16,8 +15,8 @@ const VOTES = {
   d: { ok: false, failure: 'dead' },
 } as const;
 
-function start(observers = 'majority', level?: number) {
-  const log = new TestLog(level);
+function start(observers = 'majority') {
+  const log = new TestLog();
   log.run({ type: 'config.replace', document: sampleDocument(2, { health: { observers } }) });
   log.join('n1', 'n2', 'n3');
   /** One letter for each node, which it reports for both backends. */
@@ -85,10 +84,4 @@ it('isolates no node for the timeouts of busy backends, and keeps one isolated t
     return isIsolated(log.state, 'n3');
   };
   expect(['sst', 'uut', 'sst'].map(isolatedAfter)).toEqual([false, true, true]);
-});
-
-it('reports no lateness below its feature level', () => {
-  const { log, vote } = start('majority', LEVEL_OF.adaptivePools - 1);
-  vote('ttt');
-  expect(JSON.stringify(log.state.observations.get('api/b1'))).not.toContain('isLate');
 });

@@ -1,6 +1,6 @@
 /** Tests which markers of unfinished deployments the leader keeps. */
 import { expect, it } from 'vitest';
-import { markersInForce } from './deploy-markers.ts';
+import { markersInForce } from './markers.ts';
 
 it('renews a marker only while its backend has stayed out of service', () => {
   const backend = (id: string, state: string, enabledSinceMs: number) =>
