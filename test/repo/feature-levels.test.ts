@@ -1,5 +1,6 @@
 /** The table in `feature-levels.ts` is the only place that knows the feature levels. */
-import { FEATURE_LEVELS, LEVEL_OF, RELEASED_LEVELS } from '@flotilla/shared';
+import { commandLevel } from '@flotilla/controlplane/state';
+import { FEATURE_LEVELS, FLOOR, LEVEL_OF, RELEASED_LEVELS } from '@flotilla/shared';
 import { expect, test } from 'vitest';
 import { VERSION } from '../../scripts/versions.ts';
 import { isTest, read, report, sourceFiles, withoutComments } from './workspace.ts';
@@ -17,6 +18,14 @@ const LEVEL_NUMBER = new RegExp(
   ].join('|'),
   'g',
 );
+
+/** The code that meets levels below the floor: migrations, the state machine, the schemas and the gate. */
+const READS_OLD_DATA = [
+  /^packages\/[\w-]+\/src\/migrations\//,
+  /^packages\/controlplane\/src\/(?:state|state-machine|features\/[\w-]+\/state)\//,
+  /^packages\/shared\/src\/schema\//,
+  /^packages\/controlplane\/src\/(?:node\/gate\/|host\/floor\.ts$)/,
+];
 
 const sources = sourceFiles()
   .filter((path) => path !== TABLE && !isTest(path) && !path.includes('/testing/'))
@@ -63,4 +72,25 @@ test('finds no constant for a feature level and no comparison with its number ou
     (code.match(LEVEL_NUMBER) ?? []).map((hit) => `${path}: ${hit}`),
   );
   expect(report(problems, `name the feature in ${TABLE}, and use LEVEL_OF.NAME`)).toBe('');
+});
+
+/** Returns the expressions in the code that name a level, each with that level. */
+function namedLevels(code: string): (readonly [string, number])[] {
+  const features = code.matchAll(/\bLEVEL_OF\.(\w+)/g);
+  const commands = code.matchAll(/\bcommandLevel\('([\w.-]+)'\)/g);
+  return [
+    ...features.map(([hit, name]) => [hit, LEVEL_OF[name as keyof typeof LEVEL_OF]] as const),
+    ...commands.map(([hit, type]) => [hit, commandLevel(type as Parameters<typeof commandLevel>[0])] as const),
+    ...code.matchAll(/\bFIRST_RELEASE_LEVEL\b/g).map(([hit]) => [hit, FEATURE_LEVELS[0].level] as const),
+  ];
+}
+
+test('finds levels up to the floor only in migrations, the state machine, the schemas and the gate', () => {
+  const problems = sources
+    .filter(({ path }) => path.startsWith('packages/') && !READS_OLD_DATA.some((pattern) => pattern.test(path)))
+    .flatMap(({ path, code }) =>
+      namedLevels(code).flatMap(([hit, level]) => (level <= FLOOR.level ? `${path}: ${hit}` : [])),
+    );
+  const remedy = `every running cluster has level ${FLOOR.level}: delete the check, or move a reader of old data to migrations`;
+  expect(report(problems, remedy)).toBe('');
 });

@@ -5,7 +5,7 @@
 import { randomBytes } from 'node:crypto';
 import { setImmediate as immediate } from 'node:timers/promises';
 import type { ConfState, ProposeOptions, RaftStatus, ReplicatedLog } from '@flotilla/raft';
-import { FlotillaError, LEVEL_OF } from '@flotilla/shared';
+import { FlotillaError } from '@flotilla/shared';
 import { configItemsCount } from '../features/configuration/state/index.ts';
 import {
   BUSY_AFTER_APPLY_MS,
@@ -82,7 +82,7 @@ export class ClusterHost {
 
   /** Keeps work that blocks this thread from causing an election. Returns the function to call after it. */
   announceBusy(): () => void {
-    const work = { end: clusterLevel(this.state) >= LEVEL_OF.busyAnnouncements ? this.raft.announceBusy() : null };
+    const work = { end: this.raft.announceBusy() };
     if (this.#longWork.add(work).size === 1) this.onWorkload('blocking');
     return () => {
       work.end?.();

@@ -5,7 +5,7 @@
 import {
   type CertificateConfig,
   type ErrorDetail,
-  FIRST_RELEASE_LEVEL,
+  FLOOR,
   FlotillaError,
   rewordMessage,
   type SecretConfig,
@@ -126,11 +126,11 @@ function skippedSecretCheck({ name, value }: SecretConfig, at: number): ErrorDet
 }
 
 /**
- * Reports fields that older members would reject. There is at most one entry, because a document that spells out all
+ * Reports fields that members of the previous release would reject. There is at most one entry, because a document that spells out all
  * defaults has every newer field.
  */
 function newerFields(document: unknown): ErrorDetail[] {
-  const before = validateConfig(document, ALL_KEPT, FIRST_RELEASE_LEVEL);
+  const before = validateConfig(document, ALL_KEPT, FLOOR.level);
   const [first, ...others] = before.ok ? [] : before.errors;
   if (first === undefined) return [];
   const fields = others.length === 0 ? 'this field' : 'this and other new fields';

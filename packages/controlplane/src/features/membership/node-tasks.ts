@@ -21,13 +21,10 @@ export async function announceMember({ settings, identity }: NodeServices, membe
   const { host } = member;
   const { raftAddress: raft, api } = member.options;
   const facts = { raft, api, ...announcedRelease(host.state, settings) };
-  const hasCallKeys = clusterLevel(host.state) >= LEVEL_OF.callKeys;
-  const newerFields = hasCallKeys
-    ? { callKey: identity.publicKey, publicAddresses: announcedAddresses(settings, host.state) }
-    : {};
-  const zone = settings.zone && clusterLevel(host.state) >= LEVEL_OF.voters ? { zone: settings.zone } : {};
+  const access = { callKey: identity.publicKey, publicAddresses: announcedAddresses(settings, host.state) };
+  const zone = settings.zone ? { zone: settings.zone } : {};
   const memory = clusterLevel(host.state) >= LEVEL_OF.memberMemory ? { memoryBytes: ownMemoryBytes() } : {};
-  const wanted = { id: host.nodeId, replica: host.raft.replica, ...facts, ...newerFields, ...zone, ...memory };
+  const wanted = { id: host.nodeId, replica: host.raft.replica, ...facts, ...access, ...zone, ...memory };
   const row = host.state.members.get(host.nodeId);
   if (row !== undefined && sameFacts(row, wanted)) return;
   await host.proposeOwn({ type: 'member.announce', ...wanted });
