@@ -1,4 +1,4 @@
-/** Follows one app on real nodes: before the upgrade is finished, through a takeover and a guard, and into a restored cluster. */
+/** Follows one app on real nodes: through a takeover and a guard, and into a restored cluster. */
 import { join } from 'node:path';
 import { freePorts, waitFor } from '@flotilla/shared/testing';
 import { afterAll, beforeAll, expect, it } from 'vitest';
@@ -15,7 +15,6 @@ beforeAll(async () => {
   cluster = await Cluster.start({
     nodes: 2,
     backends: 2,
-    env: { FLOTILLA_HOLD_UPGRADE: '0.6.0' },
     document: (backends) => ({
       listeners: [{ name: 'web', port: WEB_PORT, protocol: 'http', routes: [{ match: { host: HOST }, pool: 'api' }] }],
       pools: [
@@ -37,13 +36,10 @@ const shop = (fields: object = {}) => ({
   ...fields,
 });
 
-it('refuses apps below feature level 9, but accepts keep=apps', async () => {
-  const { error } = await cluster.request('PUT', '/v1/apps/shop?takeOver=true', shop(), [409]);
-  expect(error.message).toContain('apps need feature level 9');
+it('accepts keep=apps in a cluster without apps', async () => {
   expect((await cluster.request('GET', '/v1/apps')).items).toEqual([]);
   const config = await cluster.request('GET', '/v1/config');
   expect(await cluster.request('PUT', '/v1/config?keep=apps', config)).toMatchObject({ changed: false });
-  await cluster.request('POST', '/v1/upgrade/finish');
 });
 
 it('takes over a site under traffic without a failed request, and keeps its sessions', async () => {

@@ -23,6 +23,8 @@ const LEVEL_NUMBER = new RegExp(
 const READS_OLD_DATA = [
   /^packages\/[\w-]+\/src\/migrations\//,
   /^packages\/controlplane\/src\/(?:state|state-machine|features\/[\w-]+\/state)\//,
+  // The simulator runs the state machine at every level.
+  /^packages\/simulator\//,
   /^packages\/shared\/src\/schema\//,
   /^packages\/controlplane\/src\/(?:node\/gate\/|host\/floor\.ts$)/,
 ];

@@ -85,7 +85,7 @@ export class ClusterHost {
     const work = { end: this.raft.announceBusy() };
     if (this.#longWork.add(work).size === 1) this.onWorkload('blocking');
     return () => {
-      work.end?.();
+      work.end();
       if (this.#longWork.delete(work) && this.#longWork.size === 0)
         this.onWorkload(this.hasLargeConfig ? 'heavy' : 'light');
     };

@@ -70,15 +70,15 @@ describe('checks that need a cluster', () => {
       { name: 'two', certPem: TWO.certPem, keyPem: keyring.seal('two', TWO.keyPem) },
       { name: 'three', ...ONE },
     ];
-    const pools = [{ ...POOL, closeWhenDown: true }];
-    const secure = { ...LISTENER, protocol: 'https', tls: { certificates: ['one', 'two', 'three'] } };
-    const { warnings, notChecked } = check({ pools, certificates, listeners: [secure] });
+    const routes = [{ pool: POOL.name, public: true }];
+    const secure = { ...LISTENER, routes, protocol: 'https', tls: { certificates: ['one', 'two', 'three'] } };
+    const { warnings, notChecked } = check({ pools: [POOL], certificates, listeners: [secure] });
     expect(warnings).toEqual([]);
     expect(notChecked.map(({ path }) => path)).toEqual([
       'listeners',
       'certificates[0].keyPem',
       'certificates[1].keyPem',
-      'pools[0].closeWhenDown',
+      'listeners[0].routes[0].public',
     ]);
   });
 });
