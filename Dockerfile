@@ -29,12 +29,11 @@ COPY bench/package.json bench/
 RUN pnpm install --prod --frozen-lockfile --ignore-scripts --reporter=append-only --filter '@flotilla/cli...'
 # The build context has just enough of .git to find the commit that nodes report.
 COPY . ./
-# Released Compose files name the entry point as main.ts. COPY keeps the modes of the sources, and a strict umask would
-# hide them from the user that runs the node. The command fails if the base image has a Node.js with a known flaw.
+# COPY keeps the modes of the sources, and a strict umask would hide them from the user that runs the node. The command
+# fails if the base image has a Node.js with a known flaw.
 RUN node packages/cli/src/main.ts --help >/dev/null \
  && node scripts/build.mjs \
  && cp -r --parents LICENSE deploy/compose deploy/flotilla dist \
- && ln -s main.js dist/packages/cli/src/main.ts \
  && chmod -R go+rX dist
 
 # The libraries that are not bundled.

@@ -5,7 +5,7 @@
  * The code is bundled, because a thread needs less memory and time to load a few large modules than a thousand small
  * ones. Libraries are bundled too, unless the root package.json lists them as dependencies.
  *
- * An upgrade replaces the files of a running node, which may run an earlier release. Therefore every module that is
+ * An upgrade replaces the files of a running node, which may run the previous release. Therefore every module that is
  * started or imported later keeps the path and the exports of its source. All other code is in chunks with a hash in
  * their names, so that such a module never links to an outdated chunk that the thread has already loaded.
  */
@@ -126,12 +126,6 @@ if (existsSync(chaos)) {
 
 const dashboard = [join(root, 'packages/dashboard/src/build.ts'), join(dist, 'packages/dashboard/dist')];
 execFileSync(process.execPath, dashboard, { stdio: 'inherit' });
-
-// A running node of 0.4.0 imports this path at the first request for the API's documentation.
-write(
-  'packages/controlplane/src/api/openapi-documents.js',
-  "export { buildPages as buildDocuments } from './openapi/pages.js';\n",
-);
 
 writeManifest('.', manifest);
 writeManifest('packages/raft', readJson('packages/raft/package.json'), { exports: { '.': './src/index.js' } });

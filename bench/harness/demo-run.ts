@@ -33,7 +33,7 @@ const webPort = (number: number): number => 8080 + SHIFT + number;
 /** `env` can hold `FLOTILLA_…` settings, which apply to all three nodes. */
 export async function startDemo(data: string, env: Readonly<Record<string, string>> = {}): Promise<DemoRun> {
   const startedMs = performance.now();
-  const child = spawn(LAUNCHER, ['demo', '--data', data, '--port-shift', String(SHIFT)], {
+  const child = spawn(LAUNCHER, ['demo', '--data-dir', data, '--port-offset', String(SHIFT)], {
     cwd: REPOSITORY,
     env: { ...process.env, ...env },
     stdio: ['ignore', 'ignore', 'inherit'],
@@ -55,7 +55,7 @@ export interface Demo {
 export async function addDemo(testbed: Testbed, launcher: string, slot: number): Promise<Demo> {
   const offset = slot * SHIFT_PER_SLOT;
   const data = mkdtempSync(join(testbed.folder, 'demo-'));
-  const command = `${launcher} demo --data ${data} --port-shift ${SHIFT + offset}`;
+  const command = `${launcher} demo --data-dir ${data} --port-offset ${SHIFT + offset}`;
   const pid = await testbed.start({ name: 'the demo', port: webPort(1) + offset, command }, `0-${cpus().length - 1}`);
   const apiOf = (number: number): string => api(number + offset);
   await waitFor('three ready nodes', () => allReady(apiOf), { timeoutMs: 60_000 });

@@ -50,8 +50,6 @@ export async function upgradeWithAndWithoutDeadNode(shell: Shell): Promise<void>
     (await runCommand(shell, 'docker compose ps --quiet | sort')).trim().split('\n');
 
   await runCommand(shell, 'docker compose kill n3');
-  // Like the images of earlier releases, n1 cannot run the check itself.
-  await runCommand(shell, 'docker compose exec -T --user root n1 rm /usr/local/bin/flotilla');
   const before = await containers();
   await expectTwoToServe(async () => {
     const refused = await upgrade({ entrypoint: ['false'], restart: 'no' }, 'n1 n2 n3');

@@ -53,7 +53,7 @@ export async function layOut(options: ClusterOptions, resources: AsyncDisposable
     const { id } = endpoints;
     const own = { ...proxySettings(endpoints, lan, options.proxyThreads), ...options.settings };
     const env = {
-      ...(lan ? { FLOTILLA_WARM_UP_MS: '0' } : TEST_SETTINGS),
+      ...(!lan && TEST_SETTINGS),
       ...(lan &&
         !usesInit && { FLOTILLA_INSECURE: '1', FLOTILLA_CLUSTER_SECRET: `a secret of ${ids.join()} and no others` }),
       ...(usesInit && asVariables(own)),

@@ -5,11 +5,8 @@ import type { ClusterLan } from './cluster-lan.ts';
 /** The configured port of listener `web` on loopback. Each node adds its own port offset. */
 export const WEB_PORT = 8080;
 
-/**
- * Frequent snapshots make a restarting node load a snapshot and a log tail, as in a long-running cluster. Version 0.2.0
- * starts faster without its warm-up. These are environment variables because released versions ignore unknown ones.
- */
-export const TEST_SETTINGS = { FLOTILLA_SNAPSHOT_EVERY: '300', FLOTILLA_WARM_UP_MS: '0' } as const;
+/** Frequent snapshots make a restarting node load a snapshot and a log tail, as in a long-running cluster. */
+export const TEST_SETTINGS = { FLOTILLA_SNAPSHOT_EVERY: '300' } as const;
 
 /**
  * Detects a dead backend in two seconds. With a lower threshold, a stall on a busy machine would mark backends down.

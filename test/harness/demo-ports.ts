@@ -1,7 +1,7 @@
 /** Finds free ports for the demo, which uses a fixed port layout. */
 import { isFree } from '@flotilla/shared/testing';
 
-/** Returns a `--port-shift` value at which all ports of the demo are free. */
+/** Returns a `--port-offset` value at which all ports of the demo are free. */
 export async function freeDemoShift(): Promise<number> {
   const bases = [5300, 7400, 7500, 8080, 9100];
   for (;;) {

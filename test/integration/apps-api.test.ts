@@ -90,7 +90,7 @@ it('restores an app from a backup with its versions, its maintenance and its cla
   const [file, data] = ['backup.json', 'restored'].map((name) => join(cluster.directory, name)) as [string, string];
   for (const args of [
     ['backup', file, '--server', cluster.node('n1').api],
-    ['restore', file, '--data', data],
+    ['restore', file, '--data-dir', data],
   ])
     expect(await flotilla(args)).toMatchObject({ code: 0 });
   const [api, raft, web = 0] = await freePorts(3);

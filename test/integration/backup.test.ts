@@ -37,7 +37,7 @@ it('restores configuration, history, sessions and audit log into a new cluster, 
   for (const name of ['lost+found', 'journal']) mkdirSync(join(data, name), { recursive: true });
   const restored = await flotilla(['restore', file], { env: { FLOTILLA_DATA_DIR: data } });
   expect(restored.code, restored.stderr).toBe(0);
-  expect((await flotilla(['restore', file, '--data', data])).code, 'must not overwrite existing data').toBe(78);
+  expect((await flotilla(['restore', file, '--data-dir', data])).code, 'must not overwrite existing data').toBe(78);
 
   // Use a node ID that the old cluster did not have.
   const first = await startNode('r1', data, []);
@@ -85,7 +85,7 @@ async function startNode(id: string, data: string, more: readonly string[]) {
 async function expectRefusedIfModified(file: string): Promise<void> {
   const changed = join(directory, 'changed.json');
   writeFileSync(changed, readFileSync(file, 'utf8').replace(/"weight":78/g, '"weight":87'));
-  const refused = await flotilla(['restore', changed, '--data', join(directory, 'never')]);
+  const refused = await flotilla(['restore', changed, '--data-dir', join(directory, 'never')]);
   expect(refused.code).toBe(78);
   expect(refused.stderr).toContain('was truncated or modified');
   expect(existsSync(join(directory, 'never'))).toBe(false);
@@ -94,7 +94,7 @@ async function expectRefusedIfModified(file: string): Promise<void> {
 it('refuses to restore a file that is not a backup', async () => {
   const file = join(directory, 'other.json');
   writeFileSync(file, 'null');
-  const refused = await flotilla(['restore', file, '--data', join(directory, 'never')]);
+  const refused = await flotilla(['restore', file, '--data-dir', join(directory, 'never')]);
   expect(refused.code).toBe(64);
   expect(refused.stderr).toContain('not a Flotilla backup');
 });

@@ -17,7 +17,7 @@ const SHIFT = await freeDemoShift();
 const PARTS = ['n1', 'n2', 'n3', 'b1', 'b2', 'b3'];
 
 const data = mkdtempSync(join(tmpdir(), 'flotilla-demo-'));
-const demo = new FlotillaProcess(['demo', '--data', data, '--port-shift', String(SHIFT)]);
+const demo = new FlotillaProcess(['demo', '--data-dir', data, '--port-offset', String(SHIFT)]);
 const api = (number: number) => apiOf(`http://127.0.0.1:${7400 + number + SHIFT}`);
 
 afterAll(async () => {
@@ -84,7 +84,7 @@ async function killAndRestartNode(): Promise<void> {
 
 /** Refuses to start a second demo on the same ports and leaves the first running. */
 async function startSecondDemo(): Promise<void> {
-  const { code, stderr } = await flotilla(['demo', '--data', data, '--port-shift', String(SHIFT)]);
+  const { code, stderr } = await flotilla(['demo', '--data-dir', data, '--port-offset', String(SHIFT)]);
   expect([code, stderr]).toEqual([
     69,
     expect.stringContaining(`port ${7401 + SHIFT} (API of n1) is in use by an earlier`),

@@ -140,7 +140,7 @@ describe.skipIf(!hasEtcd)('two nodes with their log in etcd', () => {
     await Promise.all(cluster.nodes.map((node) => node.process.end('SIGTERM')));
     for (const [index, settings] of [{ store: `${url}/second` }, {}].entries()) {
       const data = join(cluster.directory, `restored-${index}`);
-      expect((await flotilla(['restore', file, '--data', data])).code).toBe(0);
+      expect((await flotilla(['restore', file, '--data-dir', data])).code).toBe(0);
       await using moved = await Cluster.prepare({ nodes: 1, backends: 0, settings: { dataDir: data, ...settings } });
       const [node] = moved.nodes as [ClusterNode];
       node.process.start();

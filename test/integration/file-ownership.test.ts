@@ -43,7 +43,7 @@ describe.runIf(process.geteuid?.() === 0)('commands run by root for a node with 
   afterAll(() => rmSync(scratch, { recursive: true, force: true }));
 
   it('recover keeps the owner of the data directory', async () => {
-    const result = await flotilla(['recover', '--data', data, '--yes-i-lost-the-quorum']);
+    const result = await flotilla(['recover', '--data-dir', data, '--yes-i-lost-the-quorum']);
     expect(result.code, result.stderr).toBe(0);
     expect(readdirSync(data).length).toBeGreaterThan(1);
     expect(foreign(data)).toEqual([]);
@@ -52,7 +52,7 @@ describe.runIf(process.geteuid?.() === 0)('commands run by root for a node with 
   it('recover suggests chown if the data directory has files of another owner', async () => {
     chownSync(join(data, 'raft'), 0, 0);
     onTestFinished(() => chownRecursive(data));
-    const refused = await flotilla(['recover', '--data', data, '--yes-i-lost-the-quorum']);
+    const refused = await flotilla(['recover', '--data-dir', data, '--yes-i-lost-the-quorum']);
     expect(refused.code).toBe(74);
     expect(refused.stderr).toContain(`chown -R ${UID}:${GID} ${data}`);
   });
@@ -63,7 +63,7 @@ describe.runIf(process.geteuid?.() === 0)('commands run by root for a node with 
       mkdirSync(target);
       chownRecursive(target);
     }
-    const result = await flotilla(['restore', backup, '--data', target]);
+    const result = await flotilla(['restore', backup, '--data-dir', target]);
     expect(result.code, result.stderr).toBe(0);
     expect(foreign(target)).toEqual([]);
   });

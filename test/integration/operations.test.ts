@@ -94,7 +94,7 @@ async function restoreBackupNextToCluster(): Promise<void> {
   const file = join(cluster.directory, 'nightly.json');
   const data = join(cluster.directory, 'elsewhere');
   await run('backup', file, '--secrets');
-  expect(await run('restore', file, '--data', data)).toContain(`will claim the virtual addresses ${VIP}`);
+  expect(await run('restore', file, '--data-dir', data)).toContain(`will claim the virtual addresses ${VIP}`);
   const [api, raft, offset] = await freePorts(3);
   const ports = { FLOTILLA_API_LISTEN: `127.0.0.1:${api}`, FLOTILLA_RAFT_LISTEN: `127.0.0.1:${raft}` };
   const settings = { FLOTILLA_NODE_ID: 'r1', FLOTILLA_DATA_DIR: data, FLOTILLA_PORT_OFFSET: String(offset! - 8080) };

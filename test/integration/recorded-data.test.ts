@@ -97,7 +97,7 @@ describe.each(Object.values(RELEASES))('the recording of $version', (release) =>
     const data = join(cluster.directory, 'n1');
     rmSync(data, { recursive: true });
     const env = { FLOTILLA_KEY_FILE: join(cluster.directory, 'n1.key') };
-    const { code, stderr } = await flotilla(['restore', join(cluster.directory, 'backup.json'), '--data', data], {
+    const { code, stderr } = await flotilla(['restore', join(cluster.directory, 'backup.json'), '--data-dir', data], {
       env,
     });
     expect(code, stderr).toBe(0);

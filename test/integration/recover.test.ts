@@ -24,13 +24,13 @@ const data = (): string => join(cluster.directory, 'n1');
 
 /** Refuses to recover without confirmation or while the data directory is in use. */
 async function recoverTooEarly(): Promise<void> {
-  const unconfirmed = await flotilla(['recover', '--data', data()]);
+  const unconfirmed = await flotilla(['recover', '--data-dir', data()]);
   expect(unconfirmed.code).toBe(64);
   expect(unconfirmed.stderr).toContain('--yes-i-lost-the-quorum');
-  const used = await flotilla(['recover', '--data', data(), '--yes-i-lost-the-quorum']);
+  const used = await flotilla(['recover', '--data-dir', data(), '--yes-i-lost-the-quorum']);
   expect(used.code, used.stderr).toBe(74);
   expect(used.stderr).toContain('in use by another process');
-  const read = await flotilla(['log', '--data', data()]);
+  const read = await flotilla(['log', '--data-dir', data()]);
   expect([read.code, read.stderr]).toEqual([
     74,
     expect.stringContaining('in use by a running node; stop the node first'),
@@ -48,13 +48,13 @@ async function recoverSurvivor(): Promise<void> {
   const refused = await survivor.call('PATCH', '/v1/pools/api/backends/b1', { body: { weight: 1 }, timeoutMs: 20_000 });
   expect(refused.status).toBe(503);
   await survivor.process.end('SIGKILL');
-  const log = await flotilla(['log', '--data', data(), '--json']);
+  const log = await flotilla(['log', '--data-dir', data(), '--output', 'json']);
   const lines = log.stdout.trim().split('\n');
   expect(lines.map((line) => JSON.parse(line))).toContainEqual(
     expect.objectContaining({ type: 'backend.set', content: expect.objectContaining({ id: 'b1', weight: 61 }) }),
   );
   expect(log.stdout).not.toContain('PRIVATE KEY');
-  const result = await flotilla(['recover', '--data', data(), '--yes-i-lost-the-quorum']);
+  const result = await flotilla(['recover', '--data-dir', data(), '--yes-i-lost-the-quorum']);
   expect(result.code, result.stderr).toBe(0);
   expect(result.stdout).toContain('n1 is now a new cluster');
   expect(result.stderr).toContain('n2, n3: stop the node, move its data directory away');

@@ -32,7 +32,6 @@ const OLDEST_NODE_HASHES: Record<string, string> = {
   arm64: 'sha512-FpJRPEz2OvvTLfjIOlNGFY9JLPMKgl5m+d4oGYBLg24kJ1mmvN1Zl/HPJgF4HDaJ51ISev1l1cRZ/DM+keXW5g==',
 };
 const RELEASED_ENTRIES = [
-  'controlplane/src/api/openapi-documents.js',
   'controlplane/src/api/yaml-thread.js',
   'controlplane/src/features/docker/provider.js',
   'controlplane/src/features/steering/keep-alive/thread.js',
@@ -102,11 +101,9 @@ describe.skipIf(!hasRegistry())('an installation by npm', () => {
     expect(spawnSync('grep', search, { encoding: 'utf8' })).toMatchObject({ status: 1, stdout: '' });
   });
 
-  it('keeps the paths from which running nodes of earlier releases load code', () => {
+  it('keeps the paths from which running nodes of the previous release load code', () => {
     const missing = RELEASED_ENTRIES.filter((path) => !existsSync(join(dist, 'packages', path)));
     expect(missing).toEqual([]);
-    const script = "import { buildDocuments } from './packages/controlplane/src/api/openapi-documents.js'";
-    run(dist, process.execPath, '--input-type=module', '--eval', script);
   });
 
   it('runs in a working directory that was deleted', () => {
@@ -130,7 +127,7 @@ describe.skipIf(!hasRegistry())('an installation by npm', () => {
 
   it('runs the demo, which prints a status command that works in the installation folder', async () => {
     const shift = await freeDemoShift();
-    const demo = spawn('npx', ['flotilla', 'demo', '--port-shift', String(shift)], {
+    const demo = spawn('npx', ['flotilla', 'demo', '--port-offset', String(shift)], {
       cwd: folder,
       env,
       detached: true,

@@ -156,8 +156,6 @@ describe.skipIf(!hasTools)('a release', () => {
       'org.opencontainers.image.revision': COMMIT,
     });
     expect(await docker('run', '--rm', '--network=none', IMAGE, '--version')).toBe(VERSION_WITH_COMMIT);
-    const released = ['--entrypoint=node', IMAGE, '/opt/flotilla/packages/cli/src/main.ts', '--version'];
-    expect(await docker('run', '--rm', '--network=none', ...released)).toBe(VERSION_WITH_COMMIT);
     const find = ['/opt/flotilla', '-name', 'node_modules', '-prune', '-o', '-printf', '%P\\n'];
     const paths = (await docker('run', '--rm', '--network=none', '--entrypoint=find', IMAGE, ...find)).split('\n');
     expect(paths).toContain('LICENSE');

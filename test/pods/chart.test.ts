@@ -1,10 +1,10 @@
 /**
- * The life of a Helm release on a cluster with real pods: from an installation of 0.3.0, through upgrades and
+ * The life of a Helm release on a cluster with real pods: from the previous release, through upgrades and
  * maintenance under traffic, to its removal and a new installation over the old data.
  */
 import { expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
-import { hasRelease } from '../harness/released-code.ts';
+import { hasRelease, PREVIOUS_RELEASE } from '../harness/released-code.ts';
 import { deployApplication } from './harness/application.ts';
 import { addressesIn, installRelease, readApi, upgradeChart } from './harness/chart.ts';
 import { type Json, PodCluster, SLOWLY } from './harness/cluster.ts';
@@ -60,7 +60,7 @@ async function exposeApplication(cluster: PodCluster): Promise<void> {
   );
 }
 
-/** In 0.3.0, an address that moves twice cuts connections, so the traffic starts after the first moves. */
+/** An address that moves twice can cut connections, so the traffic starts after the first moves. */
 async function waitUntilSpread(cluster: PodCluster): Promise<void> {
   const holdersCount = async (): Promise<number> =>
     new Set((await readApi(cluster, '/v1/steering')).addresses.flatMap(({ holders }: Json) => holders)).size;
@@ -96,7 +96,9 @@ async function holderPod(cluster: PodCluster, address: string): Promise<Json> {
 async function upgradeFromOldRelease(cluster: PodCluster): Promise<void> {
   await upgradeChart(cluster);
   const { items } = await readApi(cluster, '/v1/members');
-  expect(items.filter(({ version, drain }: Json) => version.startsWith('0.3.') || drain !== null)).toEqual([]);
+  expect(
+    items.filter(({ version, drain }: Json) => version.startsWith(PREVIOUS_RELEASE.version) || drain !== null),
+  ).toEqual([]);
   const status = await cluster.kubectl('-n', 'flotilla', 'exec', 'flotilla-0', '--', 'flotilla', 'status');
   expect(status).toMatch(/worker-3 +(leader|follower)/);
 }
@@ -120,7 +122,7 @@ async function refuseRestarts(cluster: PodCluster): Promise<void> {
   expect(await errorOf(false)).toMatch('a pod of Flotilla is not ready');
   expect(await errorOf(true)).toMatch(/must not stop: .*quorum/);
   await rollBack(revision);
-  // Charts up to 0.5.0 have not installed the policy.
+  // Without the policy, the chart's own check must refuse.
   await cluster.kubectl('delete', 'validatingadmissionpolicybinding/flotilla-restarts');
   expect(await errorOf(false)).toMatch('is down or drained');
   expect(await running()).toEqual(before);
@@ -157,7 +159,7 @@ async function reinstallWithOtherRanges(cluster: PodCluster): Promise<void> {
   }
 }
 
-it('upgrades from 0.3.0 and survives maintenance without a failed request, applies values, and uninstalls', async (context) => {
+it('upgrades from the previous release and survives maintenance without a failed request, applies values, and uninstalls', async (context) => {
   const missing = missingForPods();
   context.skip(missing !== null, `needs ${missing}`);
   context.skip(!hasRelease(OLD_COMMIT), 'needs the Git history');
@@ -167,13 +169,13 @@ it('upgrades from 0.3.0 and survives maintenance without a failed request, appli
   await Promise.all([installRelease(cluster, OLD_COMMIT, OLD_IMAGE), exposeApplication(cluster)]);
   const addresses = await Promise.all(OBJECTS.map((object) => waitUntilServed(cluster, object)));
   await waitUntilSpread(cluster);
-  logStep('0.3.0 serves');
+  logStep('the previous release serves');
   // A node cannot ask the client of a TCP port to connect again, so it must cut a connection that never ends.
   const keepAliveAddresses = addresses.slice(1);
   {
     using traffic = startTraffic(cluster, { addresses, keepAliveAddresses });
     await upgradeFromOldRelease(cluster);
-    await expectNoFailure(traffic, 'upgrade from 0.3.0');
+    await expectNoFailure(traffic, 'upgrade from the previous release');
   }
   keepAliveAddresses.push(await exposeHttpPort(cluster));
   {

@@ -41,7 +41,7 @@ describe.skipIf(!hasRelease(PREVIOUS_RELEASE.commit))('a held upgrade', { timeou
       const written = await writeUntilSnapshots(task, cluster.nodes);
       const backup = join(cluster.directory, 'backup.json');
       await task.cli('backup', backup, '--secrets');
-      const restore = ['restore', backup, '--data', join(cluster.directory, 'restored')];
+      const restore = ['restore', backup, '--data-dir', join(cluster.directory, 'restored')];
       expect(await flotilla(restore, { code: previous })).toMatchObject({ code: 0 });
 
       for (const node of cluster.nodes) {

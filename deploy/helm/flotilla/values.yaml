@@ -60,7 +60,7 @@ raftPort: 7500
 # Each machine keeps its copy of the log and its daily backups below this directory. It cannot be changed later.
 hostDirectory: /var/lib/flotilla
 
-# The version to which nodes must be able to return, such as 0.5.0: docs/upgrades.md
+# The version to which nodes must be able to return, such as 0.9.0: docs/upgrades.md
 holdUpgrade: ''
 
 # Further node settings: docs/reference/settings.md

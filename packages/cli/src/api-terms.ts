@@ -1,6 +1,6 @@
 /**
  * Replaces the routes, parameters and headers in the API's errors with commands and options. The CLI does this itself,
- * because some of the texts are replicated, and nodes of older versions send them too.
+ * because some of the texts are replicated.
  */
 import type { Command } from 'commander';
 import { FLOTILLA } from './invocation.ts';

@@ -32,7 +32,6 @@ it('describes every command and option without a warning from man or lexgrog', (
   });
   expect(terms.filter((term) => !text.includes(term))).toEqual([]);
   expect(text).toContain('$ ./flotilla get config > cluster.yaml');
-  expect(text).not.toContain('--port-shift');
 });
 
 it('prints text literally that roff would interpret', () => {

@@ -15,7 +15,7 @@ import type {
   NodeCondition,
   RouteExplanation,
   RoutingSnapshot,
-  SharedMemory,
+  ControlMemory,
   CheckSteering,
   StartSteering,
 } from '@flotilla/shared';
@@ -184,7 +184,7 @@ export interface StaticPage {
 }
 
 export interface ControlLinks {
-  readonly memory: SharedMemory;
+  readonly memory: ControlMemory;
   readonly proxyPorts: readonly { readonly threadId: number; readonly port: MessagePort }[];
   /** Computes the data plane's routing decision from a snapshot. Returns null if the listener does not exist. */
   readonly explain?: (snapshot: RoutingSnapshot, request: ExplainRequest) => RouteExplanation | null;

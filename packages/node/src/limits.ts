@@ -6,7 +6,7 @@ export const RESTART_BACKOFF_MAX_MS = 5_000;
 /** The backoff is reset once a thread has run for this long. */
 export const RESTART_HEALTHY_AFTER_MS = 30_000;
 
-/** A thread that has not reported by then counts as loaded. Older code, after an in-place restart, never reports. */
+/** A thread that has not reported by then counts as loaded. */
 export const LOADING_MAX_MS = 10_000;
 
 /** The default time that open requests get to finish when the node stops. */

@@ -117,7 +117,7 @@ function superviseUntilStopped(settings: NodeSettings, reload?: ReadSettings, is
       const report = openReloadResult(log);
       return void reloader.reload().then(() => report(supervisor.settings.reloadError ?? null));
     });
-    // The unit waits for results only if the file exists, because earlier versions report none.
+    // The unit waits for results only if the file exists.
     openReloadResult(log)(null);
     if (process.env.FLOTILLA_DEBUG === '1') process.on('SIGUSR2', () => supervisor.crashControl());
     if (process.env.FLOTILLA_DEBUG === 'diverge') process.on('SIGUSR2', () => supervisor.divergeControl());

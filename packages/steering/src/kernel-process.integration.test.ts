@@ -88,7 +88,10 @@ describe.skipIf(!isPossible)('the kernel engine of the steering process', () => 
         (port) => [flowKey(0xfeff_0001, port, port === 40_000 ? 0 : 0xfedc_ba98), { slot: 7, life: 30_000 }] as const,
       ),
     );
-    const flowTable = encodeFlowTable({ fresh, previous: fresh, unchangedMs: 5_000, followedMs: 5_000 }, flows);
+    const flowTable = encodeFlowTable(
+      { fresh, previous: fresh, wasBySource: false, unchangedMs: 5_000, followedMs: 5_000 },
+      flows,
+    );
     const responses: Readonly<Record<string, FlowSyncResult>> = {
       n2: { ...flowTable, flows: flowTable.flows.slice(0, 9) },
       n3: flowTable,

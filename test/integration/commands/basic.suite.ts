@@ -221,7 +221,7 @@ it('deletes a backend and then reports it as not found', async () => {
 });
 
 it('explains how a request is routed, given a path or a URL', async () => {
-  const byPath = await run('explain', '/login', '--client-ip', '10.0.0.9');
+  const byPath = await run('explain', '/login', '--client', '10.0.0.9');
   expect(byPath.stdout, byPath.stderr).toMatch(
     /routes\[0\] of listener web \(matches everything\)\n→ pool api: round-robin/,
   );
@@ -312,7 +312,7 @@ it('exits with 64 for invalid argument values', async () => {
     ['status', '--token', 'a\nb'],
     ['status', '--ca', '/etc/hostname'],
     ['backend', '--listen', 'nowhere'],
-    ['demo', '--port-shift', '90000'],
+    ['demo', '--port-offset', '90000'],
     ['sim', '--nonsense'],
     ['sim', '--seeds', 'all'],
   ]) {

@@ -147,8 +147,8 @@ const REJECTION = [
   ),
   rule(
     'ignores the markers of version 0.7.0',
-    'log-ledger',
-    ['this.#leases.read(usage)', '{ note: null, hasHold: false, isUntouched: false, pages: null }'],
+    'ledger',
+    ['this.#markers.read(usage)', '{ note: null, hasHold: false, isUntouched: false, pages: null }'],
     leftovers('has left in leases'),
   ),
   rule(

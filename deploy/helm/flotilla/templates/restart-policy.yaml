@@ -1,7 +1,7 @@
 {{- /*
 Kubernetes replaces running pods even while another one is missing. The hooks prevent that with a partition. This policy
-covers changes without them: --no-hooks, `kubectl rollout restart`, and a rollback to a chart up to 0.5.0. It exempts a
-cluster without a majority and an unfinished rollout, because the change may be their repair.
+covers changes without them: --no-hooks and `kubectl rollout restart`. It exempts a cluster without a majority and an
+unfinished rollout, because the change may be their repair.
 */}}
 {{- $api := "admissionregistration.k8s.io/v1" }}
 {{- $name := printf "%s-restarts" .Release.Name }}

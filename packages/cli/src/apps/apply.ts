@@ -171,7 +171,7 @@ async function finish(run: Run, first: Result, { diff, kept }: AppDryRunResponse
   // Waiting would use up the time for a confirmation, and a redirect would outlast an undo of its target.
   if (options.wait === 'commit' || !isKept(guard)) return stop();
   const waiting = { timeoutMs: options.timeout, print: printerOf(format), printsReasons: format === 'table' };
-  const orders = await awaitCertificates(client, input.apps, result.apps, waiting);
+  const orders = await awaitCertificates(client, result.apps, waiting);
   const isIssued = (host: string): boolean => !orders.hosts.has(host);
   const ready = result.apps.filter(
     ({ deferredRedirects, interimCertificates, hosts }) =>

@@ -40,7 +40,7 @@ async function checkOffline({ apps, config = {} }: AppBody): Promise<DocumentChe
   };
 }
 
-/** The other entries concern ports and older members, and every member of a cluster with apps is new enough. */
+/** The other entries concern the ports and the feature level of the cluster. */
 const isAboutKey = ({ path }: ErrorDetail): boolean => /^(certificates|secrets)\[\d+\]\.(keyPem|value)$/.test(path);
 
 /** Assumes that the cluster has what the apps refer to, so that the remaining checks can run. */

@@ -5,7 +5,6 @@ import { type ApiClient, LOCAL_READ, type Query } from '../client/index.ts';
 import { FLOTILLA } from '../invocation.ts';
 import { remark } from '../output/index.ts';
 import { APP_NAME } from './options.ts';
-import { needingApps } from './requests.ts';
 
 export function parseHost(text: string): string {
   const host = canonicalHost(text);
@@ -30,12 +29,12 @@ export function existingApp(apps: readonly AppSummary[], target: string): AppSum
 }
 
 export async function findApp(client: ApiClient, target: string, query: Query = {}): Promise<AppSummary> {
-  const { items } = await needingApps(client, client.get('GET /v1/apps', { query }));
+  const { items } = await client.get('GET /v1/apps', { query });
   return existingApp(items, target);
 }
 
 /** An app can send requests to a pool of the cluster, and own one that only its filters use. */
-export const usesPool = ({ pools, routedPools = [] }: AppSummary, pool: string): boolean =>
+export const usesPool = ({ pools, routedPools }: AppSummary, pool: string): boolean =>
   pools.includes(pool) || routedPools.includes(pool);
 
 /** A name is not looked up, because a rollback can restore an app that was deleted. */
@@ -43,7 +42,7 @@ export async function findAppName(client: ApiClient, target: string): Promise<st
   return APP_NAME.test(target) ? target : (await findApp(client, target)).name;
 }
 
-/** For an argument that has another meaning first, which must not depend on a node's support for apps. */
+/** For an argument that has another meaning first, which must not depend on the list of apps. */
 export async function findAppIfAny(client: ApiClient, target: string): Promise<AppSummary | undefined> {
   const list = await client.once('GET /v1/apps', { query: LOCAL_READ }).catch(() => null);
   return appAmong(list?.items ?? [], target);

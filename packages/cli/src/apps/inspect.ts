@@ -6,7 +6,6 @@ import { apiCommand, type ApiContext, readWithLocalFallback } from '../command-b
 import { type Column, remark, renderList, renderValue, show } from '../output/index.ts';
 import { appAmong, existingApp, parseHost } from './find.ts';
 import { APP_NAME, appArgument } from './options.ts';
-import { needingApps } from './requests.ts';
 
 const COLUMNS: readonly Column<AppSummary>[] = [
   { title: 'app', get: ({ name }) => name },
@@ -50,7 +49,7 @@ export function appsCommand(): Command {
 
 export async function listApps({ client, format }: ApiContext, isLocal: boolean, target?: string): Promise<void> {
   const reading = readWithLocalFallback((call) => client.call('GET /v1/apps', call), {}, isLocal);
-  const list = await needingApps(client, reading);
+  const list = await reading;
   const items = target === undefined ? list.items : [existingApp(list.items, target)];
   show(renderList(format, { value: { ...list, items }, rows: items, columns: COLUMNS }));
 }
@@ -71,14 +70,14 @@ export async function showApp(context: ApiContext, target: string, isLocal: bool
   if (APP_NAME.test(target)) return showStoredApp(context, target, query);
   const { showRunningSite } = await import('./running-site.ts');
   const host = parseHost(target);
-  const { items } = await needingApps(client, client.get('GET /v1/apps', { query }));
+  const { items } = await client.get('GET /v1/apps', { query });
   const owner = appAmong(items, host);
   return owner === undefined ? showRunningSite(context, host, items, query) : showStoredApp(context, owner.name, query);
 }
 
 /** What the file does not say about the app goes to standard error. */
 async function showStoredApp({ client, format }: ApiContext, name: string, query: Query): Promise<void> {
-  const detail = await needingApps(client, client.get('GET /v1/apps/:name', { params: { name }, query }));
+  const detail = await client.get('GET /v1/apps/:name', { params: { name }, query });
   show(renderValue(format, detail.app));
   if (detail.isInMaintenance) remark(`App ${name} is in maintenance.`);
   if (detail.edits.length > 0) {

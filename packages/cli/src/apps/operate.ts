@@ -18,7 +18,6 @@ import {
 } from './decisions.ts';
 import { findAppName } from './find.ts';
 import type { RollbackOptions } from './options.ts';
-import { needingApps } from './requests.ts';
 import { awaitCertificates } from './serving.ts';
 
 export async function deleteApp(
@@ -30,7 +29,7 @@ export async function deleteApp(
   const name = await findAppName(client, target);
   const params = { name };
   const guarding = await guardQuery(client, options);
-  const planned = await needingApps(client, client.dryRun('DELETE /v1/apps/:name', { params }));
+  const planned = await client.dryRun('DELETE /v1/apps/:name', { params });
   // The other kinds of `delete` print a single line on stdout too.
   if (planned.diff.changes.length > 0) remark(renderDiff(planned.diff));
   remarkWarnings(planned);
@@ -58,7 +57,7 @@ export async function rollBackApp(
     ...request,
     query: joinQueries({ exact }, decisionQuery(options)),
   });
-  const planned = await needingApps(client, trying);
+  const planned = await trying;
   const text = [...describeDecisions(planned.apps), renderDiff(planned.diff)].join('\n');
   const print = format === 'table' && (options.dryRun === true || process.stdin.isTTY) ? show : remark;
   if (text !== '') print(text);
@@ -99,9 +98,8 @@ export async function rollBackApp(
 /** A restored version may have to order its certificates again, and gets its redirects once they are issued. */
 async function completeHttps(client: ApiClient, { apps, restores }: AppDryRunResponse, revision: number) {
   const params = { name: apps[0]?.name ?? '' };
-  const { app } = await client.get('GET /v1/apps/:name', { params });
   const waiting = { timeoutMs: CERTIFICATE_WAIT_MS, print: remark, printsReasons: true };
-  const { hosts, problems } = await awaitCertificates(client, [app], apps, waiting);
+  const { hosts, problems } = await awaitCertificates(client, apps, waiting);
   const isDone = ({ deferredRedirects, interimCertificates }: (typeof apps)[number]): boolean =>
     deferredRedirects.every((host) => hosts.has(host)) && (interimCertificates === undefined || hosts.size > 0);
   if (apps.every(isDone)) return { apps, problems };
@@ -119,7 +117,7 @@ export async function setAppMaintenance({ client, format }: ApiContext, target: 
   // A default guard would count the responses of the maintenance page as harm, and undo the change.
   const call = { params: { name }, query: { wait: 'all', guardMs: 0 } };
   const endpoint = isOn ? 'PUT /v1/apps/:name/maintenance' : 'DELETE /v1/apps/:name/maintenance';
-  const { body } = await needingApps(client, client.call(endpoint, call));
+  const { body } = await client.call(endpoint, call);
   remarkWarnings(body);
   if (!isOn && (await client.get('GET /v1/apps/:name', { params: { name } })).isInMaintenance)
     throw new CliError(

@@ -7,8 +7,8 @@ import {
   type NodeStatus,
   oneLine,
 } from '@flotilla/shared';
-import { type App, covers, DEFAULT_PORTS, isForHost } from '@flotilla/shared/apps';
-import { type ApiClient, LOCAL_READ, nullOn } from '../client/index.ts';
+import { covers, DEFAULT_PORTS, isForHost } from '@flotilla/shared/apps';
+import { type ApiClient, LOCAL_READ } from '../client/index.ts';
 import { type ApiContext, showAddresses } from '../command-base/index.ts';
 import { FLOTILLA } from '../invocation.ts';
 import { backendDoubts, backendLine, readBackends, reportOutcome, waitForCertificate } from '../outcome/index.ts';
@@ -24,13 +24,10 @@ interface Orders {
 /** Waits for the certificates that the cluster orders for the apps. `timeoutMs` is the time for all of them. */
 export async function awaitCertificates(
   client: ApiClient,
-  apps: readonly Pick<App, 'certificate'>[],
   outcomes: readonly AppOutcome[],
   wait: Parameters<typeof waitForCertificate>[2],
 ): Promise<Orders> {
-  const secure = outcomes.flatMap(({ hosts }, at) =>
-    hosts.filter(({ url }) => url?.startsWith('https:')).map((item) => ({ ...item, wanted: apps[at]?.certificate })),
-  );
+  const secure = outcomes.flatMap(({ hosts }) => hosts.filter(({ url }) => url?.startsWith('https:')));
   const result = { hosts: new Set<string>(), problems: [] as string[] };
   if (secure.length === 0) return result;
   const deadline = new Deadline(wait.timeoutMs);
@@ -38,10 +35,8 @@ export async function awaitCertificates(
   // serve its predecessor, which has another CA or other names.
   const { items } = await client.get('GET /v1/acme/certificates');
   for (const { name, domains } of items.filter((item) => item.status !== 'valid' && !isServed(item))) {
-    // A node of version 0.8.0 does not tell which certificates a host gets.
     const users = secure.filter(
-      ({ host, wanted, certificates = [wanted ?? name] }) =>
-        certificates.includes(name) && covers({ name, acme: { domains } }, host),
+      ({ host, certificates }) => certificates.includes(name) && covers({ name, acme: { domains } }, host),
     );
     if (users.length === 0) continue;
     // With 0, a pending order would not count as a problem.
@@ -102,12 +97,11 @@ export async function reportHosts(
   let serving = true;
   for (const app of apps) {
     const call = { params: { name: app.name }, query: LOCAL_READ };
-    // A node of version 0.7.0 makes no visits.
-    const visits = await client.get('GET /v1/apps/:name/visits', call).catch(nullOn('NOT_FOUND'));
+    const visits = await client.get('GET /v1/apps/:name/visits', call);
     const ofPools = app.pools.flatMap((pool) => doubts.get(pool) ?? []);
     const rejection = ofPools.find(({ isFault }) => isFault);
     for (const { host, url } of app.hosts) {
-      const seen = visits?.items.find((visit) => visit.host === host);
+      const seen = visits.items.find((visit) => visit.host === host);
       const down = app.pools.filter((pool) => !working.has(pool));
       const obstacle = [
         url === null && 'has no routes, because an edit has removed them',

@@ -191,6 +191,18 @@ it('reports the remedy of a node that refuses the host name', async () => {
   await expect(client([server]).get('GET /v1/status')).rejects.toMatchObject({ hint: 'Use its address.' });
 });
 
+it('names both ways of upgrading if the node lacks a route, but not if it lacks a resource', async () => {
+  const notFound = (message: string) => serve(respond(404, { error: { code: 'NOT_FOUND', message, retry: 'no' } }));
+  const [old, current] = [
+    client([await notFound('there is nothing at /v1/apps/')]),
+    client([await notFound('no app')]),
+  ];
+  const read = (api: ApiClient, name: string) => api.get('GET /v1/apps/:name', { params: { name } });
+  await expect(read(old, 'shop')).rejects.toThrow(/without GET \/v1\/apps\/:name.* first.* stop all nodes/);
+  await expect(read(old, '')).rejects.toBeInstanceOf(ApiError);
+  await expect(read(current, 'shop')).rejects.toBeInstanceOf(ApiError);
+});
+
 it('tries each token once after a 401, ending with the one that was last accepted', async () => {
   let [tokens, loaded] = [['new', 'old'], 'old'];
   const seen: string[] = [];

@@ -14,9 +14,9 @@ import {
 } from '../limits.ts';
 import { Deadline, waitFor } from '../wait.ts';
 import { type EndpointArgs, type Query, resolveEndpoint, withQuery } from './endpoint.ts';
-import { ApiError, hasErrorCode, UnknownOutcomeError, UnreachableError } from './errors.ts';
+import { ApiError, hasErrorCode, OldNodeError, UnknownOutcomeError, UnreachableError } from './errors.ts';
 import { exchange, ExchangeError, type ExchangeRequest, open } from './exchange.ts';
-import { isApiError, isNode, parseResponse } from './response-body.ts';
+import { isApiError, isNode, isUnknownRoute, parseResponse } from './response-body.ts';
 import { parseEvents, type ServerEvent } from './server-events.ts';
 
 export interface ApiClientOptions {
@@ -41,13 +41,13 @@ export interface CallOptions {
   /** Marks a write as safe to repeat. If there is no definite response within this time, the next server is tried. */
   readonly repeatAfterMs?: number;
   readonly idempotencyKey?: string;
-  /** Tries the next server after a 404, for a route that older nodes lack. */
-  readonly skipsNotFound?: boolean;
 }
 
 interface ApiCall extends CallOptions {
   readonly method?: string;
   readonly path: string;
+  /** Set if every supported version has a route for the path. */
+  readonly endpoint?: Endpoint;
 }
 
 type Reply = { readonly response: HttpResponse; readonly server: URL };
@@ -115,7 +115,7 @@ export class ApiClient {
     endpoint: E,
     ...[options]: EndpointArgs<E, CallOptions>
   ): Promise<ApiResult<ApiResponse<E>>> {
-    return this.#send({ ...options, ...resolveEndpoint(endpoint, options?.params) });
+    return this.#send(callOf(endpoint, options));
   }
 
   /** Like {@link call}, but returns only the body. */
@@ -128,8 +128,8 @@ export class ApiClient {
     endpoint: E,
     ...[options]: EndpointArgs<E, CallOptions>
   ): Promise<DryRunOf<E>> {
-    const { method, path } = resolveEndpoint(endpoint, options?.params);
-    return (await this.#send<DryRunOf<E>>({ ...options, method, path: withQuery(path, { dryRun: true }) })).body;
+    const call = callOf(endpoint, options);
+    return (await this.#send<DryRunOf<E>>({ ...call, path: withQuery(call.path, { dryRun: true }) })).body;
   }
 
   /** Reads or deletes a part of the configuration whose path the user chose. The server rejects unknown paths. */
@@ -143,9 +143,7 @@ export class ApiClient {
 
   /** Tries each server once, without retries. For callers that poll anyway. */
   async once<E extends ReadEndpoint>(endpoint: E, ...[options]: EndpointArgs<E, CallOptions>): Promise<ApiResponse<E>> {
-    return toResult<ApiResponse<E>>(
-      await this.#tryServers({ ...options, ...resolveEndpoint(endpoint, options?.params) }),
-    ).body;
+    return toResult<ApiResponse<E>>(await this.#tryServers(callOf(endpoint, options))).body;
   }
 
   /** Fetches a plain text response. Tries each server once. */
@@ -204,7 +202,6 @@ export class ApiClient {
   /** Tries the servers in order until one returns a definite response. Throws if none does. */
   async #tryServers(call: ApiCall): Promise<Reply> {
     const errors: string[] = [];
-    let notFound: Reply | null = null;
     const isRepeatable = call.repeatAfterMs !== undefined;
     let apiError: ApiError | null = null;
     for (const server of this.#servers) {
@@ -219,10 +216,8 @@ export class ApiClient {
           if (result.status === 401) throw new ApiError(result.status, result.text);
           return result;
         });
-        if (call.skipsNotFound === true && response.status === 404) {
-          notFound = { response, server };
-          continue;
-        }
+        if (response.status === 404 && call.endpoint !== undefined && isUnknownRoute(response.text))
+          throw new OldNodeError(server.host, call.endpoint);
         if (!isRetryable(call, response)) {
           this.#servers = [
             server,
@@ -239,7 +234,6 @@ export class ApiClient {
         errors.push(error.message);
       }
     }
-    if (notFound !== null && apiError === null) return notFound;
     throw apiError ?? new UnreachableError(errors);
   }
 
@@ -297,6 +291,15 @@ export class ApiClient {
       ca: this.#ca,
     };
   }
+}
+
+function callOf(
+  endpoint: Endpoint,
+  { params = {}, ...options }: CallOptions & { readonly params?: Readonly<Record<string, string | number>> } = {},
+): ApiCall {
+  // With an empty name, the path may match no route.
+  const hasRoute = !Object.values(params).includes('');
+  return { ...options, ...resolveEndpoint(endpoint, params), ...(hasRoute && { endpoint }) };
 }
 
 /** Large documents get a longer timeout, because the server may have to check thousands of certificates. */

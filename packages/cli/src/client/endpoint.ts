@@ -45,6 +45,3 @@ function queryString(query: Query): string {
 
 /** The query of a read that uses the node's own state instead of going through the leader. */
 export const LOCAL_READ = { consistency: 'local' } as const;
-
-/** A response from a node that may run an older version, which does not send the given fields. */
-export type MayLack<T, Fields extends keyof T> = Omit<T, Fields> & Partial<Pick<T, Fields>>;

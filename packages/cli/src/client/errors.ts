@@ -1,7 +1,9 @@
 /** The errors that the API client throws. */
-import { type ErrorResponse, EXIT } from '@flotilla/shared';
+import { type ErrorResponse, EXIT, FLOOR } from '@flotilla/shared';
 import { CliError } from '../cli-error.ts';
 import { parseError } from './response-body.ts';
+
+export const UPGRADE_WAYS = `Upgrade a cluster from before ${FLOOR.version} to that version first, with its own command, and finish that upgrade. Or make a backup, stop all nodes, and start this version on the same disks.`;
 
 /** An error response from the API. */
 export class ApiError extends Error {
@@ -39,6 +41,14 @@ export class UnknownOutcomeError extends CliError {
   }
 }
 
+/** The node lacks a route of the API, so it runs a version that this command does not support. */
+export class OldNodeError extends CliError {
+  constructor(server: string, endpoint: string) {
+    super(EXIT.failure, `${server} runs a version without ${endpoint}. ${UPGRADE_WAYS}`);
+    this.name = 'OldNodeError';
+  }
+}
+
 /** The code of an error of the API, or an HTTP status, which also matches the responses of a gateway. */
 type ErrorCode = string | number;
 
@@ -59,6 +69,3 @@ export function explainOn(code: ErrorCode, message: string): (error: unknown) =>
     throw hasErrorCode(error, code) ? new CliError(EXIT.failure, message) : error;
   };
 }
-
-/** An older node lacks the route, and a cluster whose feature level is too low refuses the request. */
-export const nullIfUnsupported = nullOn('NOT_FOUND', 'CONFLICT');

@@ -1,36 +1,31 @@
 /**
  * Decides whether the service survives without a node. The cluster decides that with the check that precedes each drain.
- * This file adds the cases in which a refusal would protect nothing, so that every cluster can be upgraded. It runs in
- * the client because the nodes still have their old version when an upgrade needs the result.
+ * This file adds the cases in which a refusal would protect nothing, so that every cluster can be upgraded.
  */
-import { conditionOf, isOnlyDrained, isWitness, type MemberStatus, type SteeringNode } from '@flotilla/shared';
+import { conditionOf, FLOOR, isOnlyDrained, isWitness, type MemberStatus, type SteeringNode } from '@flotilla/shared';
 import { clusterFacts, spareObstacle } from '@flotilla/shared/spare';
 import { MAY_STOP_POLL_MS } from '../limits.ts';
 import { Deadline, poll } from '../wait.ts';
 import type { ApiClient } from './api-client.ts';
-import { ApiError, nullOn } from './errors.ts';
-import { LOCAL_READ, type MayLack } from './endpoint.ts';
+import { ApiError, nullOn, UPGRADE_WAYS } from './errors.ts';
+import { LOCAL_READ } from './endpoint.ts';
 
 export interface StopDecision {
   readonly mayStop: boolean;
   readonly reason: string;
 }
 
-/** Versions up to 0.2.0 do not send `operational`. */
-type Member = MayLack<MemberStatus, 'operational'>;
-
-const IGNORES_DRY_RUN = /^0\.[12]\./;
 /** A reservation only has to last until the cluster sees that the node is stopping. */
 const RESERVATION_MS = 10_000;
 
 const allow = (reason: string): StopDecision => ({ mayStop: true, reason });
 const refuse = (reason: string): StopDecision => ({ mayStop: false, reason });
 
-const isServing = (member: Member): boolean => conditionOf(member) === 'ready';
+const isServing = (member: MemberStatus): boolean => conditionOf(member) === 'ready';
 /** A drained node still serves the clients that reach it, and `undrain` returns it to service at once. */
-const canServe = (member: Member): boolean =>
+const canServe = (member: MemberStatus): boolean =>
   isServing(member) || (conditionOf(member) === 'unready' && member.drain !== null && isOnlyDrained(member));
-const isInService = (member: Member): boolean =>
+const isInService = (member: MemberStatus): boolean =>
   member.drain === null && (isServing(member) || (conditionOf(member) === 'unready' && isWitness(member)));
 
 /** A refusal is checked again for `withinMs`, because the previous node may still be returning. */
@@ -78,9 +73,12 @@ async function decide(client: ApiClient, id: string): Promise<StopDecision> {
     return others.some(isServing)
       ? allow('the quorum is lost already, and another node serves')
       : refuse('it is the last node that serves, and it would not become ready again without a quorum');
+  // The node would come back with this version, and refuse to start beside the others.
+  if (others.some(({ alive }) => alive) && members.every(({ featureLevel }) => featureLevel < FLOOR.level))
+    return refuse(`the cluster is too old for a rolling upgrade. ${UPGRADE_WAYS}`);
 
   const obstacle =
-    (own.drain === null ? await drainObstacle(client, own, members) : null) ??
+    (own.drain === null ? await drainObstacle(client, own) : null) ??
     (await quorumObstacle(client, own, members)) ??
     (isLast ? 'no other node can serve' : null);
   if (obstacle === null) return decideForAddresses(client, id, others);
@@ -93,10 +91,12 @@ async function decide(client: ApiClient, id: string): Promise<StopDecision> {
 }
 
 /** Refuses if no other node could serve one of the node's virtual addresses as well as it does. */
-async function decideForAddresses(client: ApiClient, id: string, others: readonly Member[]): Promise<StopDecision> {
-  // Version 0.1.0 lacks the route.
-  const steering = await client.get('GET /v1/steering').catch(nullOn(404));
-  const { addresses = [], nodes = [] } = steering ?? {};
+async function decideForAddresses(
+  client: ApiClient,
+  id: string,
+  others: readonly MemberStatus[],
+): Promise<StopDecision> {
+  const { addresses, nodes } = await client.get('GET /v1/steering');
   const own = nodes.find((node) => node.id === id);
   const standbys = nodes.filter((node) => others.some((member) => member.id === node.id && isInService(member)));
   const held = addresses.filter(({ name, holders }) => holders.includes(id) && own?.can.includes(name) === true);
@@ -125,7 +125,7 @@ async function decideForAddresses(client: ApiClient, id: string, others: readonl
   return allow(`the service continues without it if clients can reach ${which} on another node, which is not known`);
 }
 
-/** Versions up to 0.8.0 lack the route. A node that does not respond must still be allowed to stop. */
+/** A node that does not respond must still be allowed to stop. */
 async function visitStandbys(client: ApiClient, node: string) {
   try {
     return (await client.call('POST /v1/steering/standbys', { body: { node }, retryForMs: 0 })).body.items;
@@ -136,26 +136,22 @@ async function visitStandbys(client: ApiClient, node: string) {
 }
 
 /** Returns why the cluster would refuse to drain the node, or null. */
-async function drainObstacle(client: ApiClient, { id }: Member, members: readonly Member[]): Promise<string | null> {
-  // Versions up to 0.2.0 would start the drain. An invalid key makes them reject the request after their check.
-  const key = members.some(({ version }) => IGNORES_DRY_RUN.test(version)) ? { idempotencyKey: 'dry run' } : {};
+async function drainObstacle(client: ApiClient, { id }: MemberStatus): Promise<string | null> {
   try {
-    await client.call('PUT /v1/members/:id/drain', { params: { id }, query: { dryRun: true }, body: {}, ...key });
+    await client.call('PUT /v1/members/:id/drain', { params: { id }, query: { dryRun: true }, body: {} });
     return null;
   } catch (error) {
-    if (!(error instanceof ApiError)) throw error;
-    // Versions up to 0.5.0 reject a dry run, but only after the drain has passed their check.
-    if (error.code === 'BAD_REQUEST') return null;
-    if (error.code !== 'CONFLICT') throw error;
+    if (!(error instanceof ApiError) || error.code !== 'CONFLICT') throw error;
     return error.message.replace(/^[^:]*drain[^:]*: /, '').replace(/[;.] [^;.]*force.*/, '');
   }
 }
 
-/**
- * Counts the votes that would remain. The cluster does not check a drained node again, and versions up to 0.5.0 count
- * a stopping node for as long as that finishes its open requests.
- */
-async function quorumObstacle(client: ApiClient, own: Member, members: readonly Member[]): Promise<string | null> {
+/** Counts the votes that would remain, because the cluster does not check a drained node again. */
+async function quorumObstacle(
+  client: ApiClient,
+  own: MemberStatus,
+  members: readonly MemberStatus[],
+): Promise<string | null> {
   const obstacle = spareObstacle('stop', own.id, clusterFacts(members));
   if (obstacle?.kind !== 'quorum' || (await client.get('GET /v1/status')).store) return null;
   return `${obstacle.leftCount} of ${obstacle.totalCount} voters would be left, which is less than a quorum`;

@@ -30,7 +30,6 @@ import { providersCommand } from './inspect/providers.ts';
 import { steeringCommand } from './inspect/steering.ts';
 import { traceCommand } from './inspect/trace.ts';
 import { watchCommand } from './inspect/watch.ts';
-import { addOldSpellings } from './old-spellings.ts';
 import { backendSetupCommand } from './operations/backend-setup.ts';
 import { blockCommand, blocksCommand, unblockCommand } from './operations/block.ts';
 import { deployCommand } from './operations/deploy/command.ts';
@@ -138,6 +137,5 @@ export function addCommands(program: Command, isClone = IS_CLONE): void {
     for (const create of commands) program.addCommand(create(program).helpGroup(heading), { hidden });
   }
   program.commandsGroup(OTHER).helpCommand(true);
-  addOldSpellings(program);
   useShortHelp(program);
 }

@@ -65,7 +65,7 @@ it.each([
   ['get config >clu', '<files>'],
   ['get 2>/dev/null conf', 'config'],
   ['log --data-dir ', '<directories>'],
-  ['log --data ', '<directories>'],
+  ['log --data-dir ', '<directories>'],
   ['status --token ', ''],
   ['status --token --o', ''],
   ['certs issue ', ''],

@@ -12,7 +12,7 @@ import {
   STALLED_REASON,
 } from '@flotilla/shared';
 import { countVotes, type MemberFacts } from '@flotilla/shared/spare';
-import { type ApiClient, LOCAL_READ, type MayLack, nullOn } from '../client/index.ts';
+import { type ApiClient, LOCAL_READ, nullOn } from '../client/index.ts';
 import type { ApiContext } from '../command-base/index.ts';
 import { FLOTILLA } from '../invocation.ts';
 import { findProblems, isQuoted, STEERING_FIX, summarizeAddresses } from '../output/index.ts';
@@ -49,7 +49,7 @@ export async function checkCluster(context: ApiContext, status: NodeStatus): Pro
       )
     ).flat();
     const problems = await findProblems(client);
-    // The warnings of a node are normally among the problems. Those of an older version are not, and its peers repeat them.
+    // The warnings of a node are normally among the problems. If that list is missing, several nodes may repeat one.
     const isRepeated = ({ check, status: rating, message, node }: CheckResult): boolean =>
       check === 'node' &&
       rating === 'warning' &&
@@ -65,9 +65,9 @@ export async function checkCluster(context: ApiContext, status: NodeStatus): Pro
     found.push(...(await checkRestart(client)), ...(await checkLocalPaths(client)));
     found.push(
       ...(await checkPorts(client, members, status.quorum)),
-      ...(await checkAddresses(client, members, stallsMs, status.quorum)),
+      ...(await checkAddresses(client, members, stallsMs)),
     );
-    found.push(...(await rateProblems(client, problems)));
+    found.push(...rateProblems(problems));
   } catch (error) {
     const fix = 'Solve the problems above, or wait until the node has started. Then run this command again.';
     found.push(findings('node', status.node.id).failure(`cannot read the cluster: ${reasonOf(error)}`, fix));
@@ -182,9 +182,8 @@ const isLocal = (address: string): boolean => isLoopback(parseHostPort(address)?
 
 export const reasonOf = (error: unknown): string => errorText(error).replace(/\n\s*/g, ' ');
 
-/** Versions up to 0.2.0 do not send `operational`. */
 export function rateStatus(
-  { node, ready, operational = ready, reasons, warnings, draining }: MayLack<NodeStatus, 'operational'>,
+  { node, operational, reasons, warnings, draining }: NodeStatus,
   member: MemberStatus,
 ): CheckResult[] {
   const { ok, warning, failure } = findings('node', node.id);
@@ -208,7 +207,7 @@ function metricValue(metrics: string, name: string): number | null {
   return text === undefined ? null : Number(text);
 }
 
-/** Older versions and other systems than Linux lack some of the metrics. */
+/** Other systems than Linux lack some of the metrics. */
 export function rateMetrics(id: string, metrics: string, { sentMs, receivedMs }: Exchange): CheckResult[] {
   const value = (name: string): number | null => metricValue(metrics, name);
   const [seconds, free] = [value('flotilla_time_seconds'), value('flotilla_disk_free_bytes')];
@@ -219,7 +218,7 @@ export function rateMetrics(id: string, metrics: string, { sentMs, receivedMs }:
   const errorMs = (receivedMs - sentMs) / 2;
   return [
     seconds === null
-      ? findings('clock', id).skipped('this version does not report its time')
+      ? findings('clock', id).skipped('the node does not report its time')
       : rateClock(id, seconds * 1_000 - (sentMs + errorMs), errorMs),
     bucket === undefined
       ? findings('disk', id).skipped('has not written to its disk since it started')
@@ -233,8 +232,7 @@ export function rateMetrics(id: string, metrics: string, { sentMs, receivedMs }:
 
 /** Each node reads its own files, so the result holds for the service's user and sandbox. */
 async function checkRestart(client: ApiClient): Promise<CheckResult[]> {
-  const response = await client.get('GET /v1/restart-check').catch(nullOn(404));
-  if (response === null) return [findings('restart').skipped('this version cannot check its files')];
+  const response = await client.get('GET /v1/restart-check');
   return response.items.map((item) => ({ check: 'restart', ...item }));
 }
 
@@ -266,14 +264,13 @@ async function checkAddresses(
   client: ApiClient,
   members: readonly MemberStatus[],
   stallsMs: ReadonlyMap<string, number>,
-  hasQuorum: boolean,
 ): Promise<CheckResult[]> {
   const steering = await client.get('GET /v1/steering', { query: LOCAL_READ });
   const { addresses, nodes, leaseMs } = steering;
   const { ok, skipped, failure } = findings('capabilities');
   if (addresses.length === 0) return [skipped('none are needed, because there are no virtual addresses')];
   return [
-    ...summarizeAddresses(steering, hasQuorum).map(({ address, where, problem }) =>
+    ...summarizeAddresses(steering).map(({ address, where, problem }) =>
       problem === null ? ok(`${address} is on ${where}`) : failure(problem.message, problem.fix),
     ),
     ...nodes.flatMap(({ id, reasons }) =>

@@ -4,10 +4,10 @@ import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { addressLifetimeSeconds, type MemberStatus, type NodeStatus } from '@flotilla/shared';
+import { addressLifetimeSeconds, type NodeStatus } from '@flotilla/shared';
 import { freePorts } from '@flotilla/shared/testing';
 import { expect, it, onTestFinished } from 'vitest';
-import { rateBackups, rateMembership, rateMetrics, rateQuorum, rateStatus } from './cluster.ts';
+import { rateBackups, rateMembership, rateMetrics, rateQuorum } from './cluster.ts';
 import { condense } from './condense.ts';
 import { readLocalNode } from './examine.ts';
 import { type CheckResult, rateClock, rateFreeSpace, rateFsync, rateOpenFiles } from './check-result.ts';
@@ -59,12 +59,6 @@ it('recommends no lease that a node cannot enforce', () => {
     rateLease(leaseMs, new Map([['n1', 20]]), { minMs: 1_500, reason: 'no nft' })[0]?.message;
   expect(advice(1_500)).toMatch(/leaseMs is 1500; do not go lower: no nft$/);
   expect(advice(6_000)).toMatch(/could be 1500; do not go lower: no nft$/);
-});
-
-it('rates a node of version 0.1.0 by its readiness', () => {
-  const status = { node: { id: 'n1', version: '0.1.0' }, reasons: [], warnings: [], draining: false };
-  const rate = (ready: boolean) => rateStatus({ ...status, ready } as unknown as NodeStatus, {} as MemberStatus);
-  expect(statusesOf([true, false].flatMap(rate))).toBe('ok failure');
 });
 
 it.each([

@@ -1,5 +1,5 @@
 /** Reports the roots of files and the Unix sockets that a node lacks or may not use. */
-import { type ApiClient, nullOn } from '../client/index.ts';
+import type { ApiClient } from '../client/index.ts';
 import { type CheckResult, findings } from './check-result.ts';
 
 const FIXES = {
@@ -12,9 +12,8 @@ const FIXES = {
 
 /** Each node checks its own paths, so the result holds for the service's user and sandbox. */
 export async function checkLocalPaths(client: ApiClient): Promise<CheckResult[]> {
-  // Older versions support neither files nor sockets.
-  const response = await client.get('GET /v1/local-paths/check').catch(nullOn(404));
-  return (response?.items ?? []).map(({ node, problem, message }) => {
+  const response = await client.get('GET /v1/local-paths/check');
+  return response.items.map(({ node, problem, message }) => {
     const { ok, warning, failure } = findings('paths', node);
     return problem === null ? ok(message) : (problem === 'unchecked' ? warning : failure)(message, FIXES[problem]);
   });

@@ -1,8 +1,6 @@
 /** Adds the cluster's own list of problems to the findings of `flotilla doctor`. */
 import type { Problem, ProblemCode } from '@flotilla/shared';
-import type { ApiClient } from '../client/index.ts';
-import { FLOTILLA } from '../invocation.ts';
-import { describePoolsDown, findPoolsDown, type FoundProblems, nextCommand } from '../output/index.ts';
+import { type FoundProblems, nextCommand } from '../output/index.ts';
 import { type CheckResult, findings } from './check-result.ts';
 import { fixFor, LOG_FIX } from './fixes.ts';
 
@@ -17,13 +15,11 @@ const TESTED_CODES: ReadonlySet<ProblemCode> = new Set([
   'not-configured',
 ]);
 
-export async function rateProblems(client: ApiClient, { list, gap }: FoundProblems): Promise<CheckResult[]> {
+export function rateProblems({ list, gap }: FoundProblems): CheckResult[] {
   const { ok, skipped, warning } = findings('problems');
   const found = (list?.items ?? []).filter(({ code }) => !TESTED_CODES.has(code)).map(findingOf);
-  if (list === null)
-    for (const text of await describePoolsDown(client, await findPoolsDown(client)))
-      found.push(findings('backends').warning(text, `${FLOTILLA} health`));
-  else if (list.omittedCount > 0) found.push(warning(`${list.omittedCount} more problems`, 'Solve those above first.'));
+  if (list !== null && list.omittedCount > 0)
+    found.push(warning(`${list.omittedCount} more problems`, 'Solve those above first.'));
   if (gap !== null) found.push(skipped(`problems may be missing: ${gap}`));
   else if (list?.items.every(({ code }) => code === 'not-configured')) found.push(ok('the cluster reports none'));
   return found;

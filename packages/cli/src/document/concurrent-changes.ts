@@ -125,7 +125,7 @@ async function defaultsLevel(client: ApiClient, document: object): Promise<numbe
   return Math.min(...items.map(({ featureLevel }) => featureLevel));
 }
 
-/** A file may have copies of apps, because earlier versions saved them. Those count only if its author has edited them. */
+/** Copies of apps in a cluster file count only if its author has edited them. */
 function uneditedApps(apps: Owned, file: Config, base: Config | null): Owned {
   const [own, original] = [partsByKey(file), base && partsByKey(base)];
   return apps.filter(({ keys }) => keys.every((key) => !own.has(key) || isSame(own.get(key), original?.get(key))));
@@ -164,8 +164,8 @@ function archiveOf(
 }
 
 /**
- * Version 0.5.0 stores only the ID of a commit that it merges, so the next merge must read it from Git. Git lacks the
- * values of variables, secrets and certificate files. Returns null if the commit cannot be read.
+ * Reads a merged commit of which the cluster has only the ID from Git, which lacks the values of variables, secrets and
+ * certificate files. Returns null if the commit cannot be read.
  */
 async function readCommit(source: ConfigSource, id: string, { certificates, secrets }: Config): Promise<Config | null> {
   const text = source.hasVariables ? null : contentAt(source.path, id);

@@ -164,7 +164,7 @@ export class ConfigSource {
     return new ConfigSource({ path, isDirectory: false, files: [{ name: path, text, value }] }, options);
   }
 
-  /** Converts the lenient forms here, so that they also work with nodes of an older version. */
+  /** Converts the lenient forms, so that the document can be compared with those of the cluster. */
   async canonical(): Promise<object> {
     const { ConfigSchema } = await import('@flotilla/shared/schema');
     const { value, errors } = canonicalize(ConfigSchema, this.document);

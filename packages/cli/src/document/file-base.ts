@@ -3,7 +3,7 @@ import { hash } from 'node:crypto';
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
 import type { AppliedCommit, AppliedInput } from '@flotilla/shared';
-import { type ApiClient, nullIfUnsupported } from '../client/index.ts';
+import type { ApiClient } from '../client/index.ts';
 import { HISTORY_MAX_COUNT } from '../limits.ts';
 import { remark } from '../output/index.ts';
 import type { ConfigSource } from './config-source.ts';
@@ -34,9 +34,9 @@ import { fileOfStandardInput } from './standard-input.ts';
 export interface FileBase extends Lineage, Pick<FileFacts, 'saved' | 'commit'> {
   /** The path in the repository. It is null outside Git, and if the user has named the commit. */
   readonly gitPath: string | null;
-  /** Identifies the file to the cluster. Null if the cluster cannot store inputs yet. */
-  readonly identity: AppliedInput['file'] | null;
-  /** The earlier commit of this file, as version 0.5.0 records it. */
+  /** Identifies the file to the cluster. */
+  readonly identity: AppliedInput['file'];
+  /** The commit that was applied last, if it is one of this file. */
   readonly applied: AppliedCommit | null;
 }
 
@@ -50,15 +50,11 @@ export async function readFileBase(client: ApiClient, source: ConfigSource, give
   const commit = given ?? (head !== null && isCommitted(path, text) ? head : null);
   const localPath = path === '-' ? null : hash('sha256', `${hostname()}:${resolve(path)}`);
   const branch = gitPath === null ? null : branchOf(path);
-  const {
-    isSupported = false,
-    storesBranches = false,
-    inputs = [],
-  } = (await client.get('GET /v1/config/inputs').catch(nullIfUnsupported)) ?? {};
-  const last = (await client.get('GET /v1/applied-commit').catch(nullIfUnsupported))?.commit ?? null;
+  const { inputs } = await client.get('GET /v1/config/inputs');
+  const { commit: last } = await client.get('GET /v1/applied-commit');
   const recorded = last && versionOf(last);
-  const isByOlderVersion = recorded !== null && !inputs.some(({ file }) => file.commit === recorded.file.commit);
-  const versions = [...(isByOlderVersion ? [recorded] : []), ...inputs.filter(({ isUndone }) => !isUndone)];
+  const lacksInput = recorded !== null && !inputs.some(({ file }) => file.commit === recorded.file.commit);
+  const versions = [...(lacksInput ? [recorded] : []), ...inputs.filter(({ isUndone }) => !isUndone)];
   const git =
     head === null
       ? null
@@ -72,7 +68,7 @@ export async function readFileBase(client: ApiClient, source: ConfigSource, give
     saved,
     ...(commit !== null && { commit }),
     ...(location !== null && { path: location }),
-    ...(commit !== null && branch !== null && storesBranches && { branch }),
+    ...(commit !== null && branch !== null && { branch }),
   };
   const isOwn = recorded !== null && isSameOrigin(recorded.file.saved, saved) && relationOf(recorded, facts) === 'own';
   return {
@@ -80,7 +76,7 @@ export async function readFileBase(client: ApiClient, source: ConfigSource, give
     saved,
     commit,
     gitPath,
-    identity: isSupported ? identity : null,
+    identity,
     applied: isOwn ? last : null,
   };
 }
@@ -113,7 +109,7 @@ export async function originAt(client: ApiClient, revision: number): Promise<Ori
 }
 
 /**
- * Writes the record that version 0.5.0 reads, and returns whether the cluster has it. `equal` is the revision that
+ * Records the commit as the one that was applied last, and returns whether there is one. `equal` is the revision that
  * equals the file, or null after a merge.
  */
 export async function recordCommit(
@@ -129,7 +125,8 @@ export async function recordCommit(
     base: equal ?? applied?.base ?? saved,
     equalsBase: equal !== null,
   };
-  return (await client.call('PUT /v1/applied-commit', { body }).catch(nullIfUnsupported)) !== null;
+  await client.call('PUT /v1/applied-commit', { body });
+  return true;
 }
 
 /**

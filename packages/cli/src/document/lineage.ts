@@ -5,7 +5,7 @@
 import type { AppliedInput } from '@flotilla/shared';
 import { isSameOrigin, type Origin } from './revision-line.ts';
 
-/** A file that was applied. It has no `id` if version 0.5.0 has recorded only its commit. */
+/** A file that was applied. It has no `id` if the cluster has only its commit. */
 export interface Version extends Pick<AppliedInput, 'file' | 'result' | 'isEqual'> {
   readonly id?: number;
 }

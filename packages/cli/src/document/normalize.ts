@@ -18,7 +18,7 @@ export function hasSavedForm(document: { readonly pools?: unknown }): boolean {
   return forms.some((form) => isSame(form?.pools, document.pools));
 }
 
-/** Converts a configuration back to a document. Omits unused fields that older members would reject. */
+/** Converts a configuration back to a document. Omits unused fields that a lower feature level would reject. */
 export function toDocument(config: Config): object {
   const certificates = config.certificates.map((certificate) =>
     certificate.keyPem === KEY_PLACEHOLDER ? { ...certificate, keyPem: KEPT_KEY } : certificate,

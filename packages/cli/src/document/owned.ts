@@ -2,17 +2,17 @@
 import type { Owned } from '@flotilla/shared/apps';
 import { type ApiClient, joinQueries, nullOn, type Query } from '../client/index.ts';
 
-const nullIfUnavailable = nullOn(403, 404);
+const nullIfForbidden = nullOn(403);
 
-/** An older node lacks the route, and a team sees nothing but its apps. For both, nothing is left out. */
+/** A team sees nothing but its apps, so nothing is left out for it. */
 export async function readOwned(client: ApiClient, since: number, query: Query = {}): Promise<Owned> {
   const call = { query: joinQueries(query, { since }) };
-  return (await client.get('GET /v1/config/owned', call).catch(nullIfUnavailable))?.apps ?? [];
+  return (await client.get('GET /v1/config/owned', call).catch(nullIfForbidden))?.apps ?? [];
 }
 
-/** Whether a cluster file needs `keep=apps`. A node of a version without apps would reject it. */
+/** Whether a cluster file needs `keep=apps`. */
 export async function keepsApps(client: ApiClient): Promise<boolean> {
   if ((await readOwned(client, 0)).length > 0) return true;
-  const apps = await client.get('GET /v1/apps').catch(nullIfUnavailable);
+  const apps = await client.get('GET /v1/apps').catch(nullIfForbidden);
   return apps !== null && apps.items.length > 0;
 }

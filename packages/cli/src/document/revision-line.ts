@@ -25,7 +25,7 @@ export function revisionLine({ revision, at }: Origin): string {
   return `# revision ${revision} of ${new Date(at).toISOString()}: apply uses this line to detect later changes`;
 }
 
-/** Returns null if the file has no revision comment, as in files saved by version 0.1.0. */
+/** Returns null if the file has no revision comment. */
 export function originOf(text: string): Origin | null {
   const [, revision, time] = LINE.exec(HEAD.exec(text)?.[0] ?? '') ?? [];
   const at = Date.parse(time ?? '');

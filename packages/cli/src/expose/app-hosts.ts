@@ -1,15 +1,14 @@
 /** Keeps `expose` away from the hosts, listeners and certificates of apps, whose next `apply` would undo its change. */
 import { type AppSummary, EXIT } from '@flotilla/shared';
 import { CliError } from '../cli-error.ts';
-import { type ApiClient, nullOn } from '../client/index.ts';
+import type { ApiClient } from '../client/index.ts';
 import { FLOTILLA } from '../invocation.ts';
 
 /** Maps the names of what apps own to those apps. */
 export type AppOwners = Readonly<Record<'listeners' | 'certificates', ReadonlyMap<string, string>>>;
 
 export async function listApps(client: ApiClient): Promise<readonly AppSummary[]> {
-  // An older node has no apps.
-  return (await client.get('GET /v1/apps').catch(nullOn('NOT_FOUND')))?.items ?? [];
+  return (await client.get('GET /v1/apps')).items;
 }
 
 /** Throws if the host belongs to an app. */

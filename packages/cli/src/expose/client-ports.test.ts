@@ -9,7 +9,7 @@ const expose = (document: Document, host: string, httpPort: number): Document =>
   exposeSite(document, { host, to: collectTargets(':1'), httpPort, httpsPort: 443 }, 0).document;
 
 it('updates a site on the unpublished port 80 only until it is on a published port too', () => {
-  const node = { id: 'n1', publishedPorts: [{ published: 8081, target: 8080 }] };
+  const node = { id: 'n1', portOffset: 0, publishedPorts: [{ published: 8081, target: 8080 }] };
   const document = expose({ listeners: [], pools: [], certificates: [] }, 'wiki.internal', 80);
   const portAfterPublishing = (host: string): number =>
     defaultHttpPort(node, expose(document, host, 8080), 'wiki.internal');

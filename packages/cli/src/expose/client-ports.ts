@@ -28,7 +28,7 @@ export function refuseUnpublished(node: NodePorts, current: Document, edit: Site
   );
 }
 
-export function publishingAdvice({ portOffset = 0, publishedPorts = [] }: NodePorts, edit: SiteEdit): string {
+export function publishingAdvice({ portOffset, publishedPorts = [] }: NodePorts, edit: SiteEdit): string {
   const choices = publishedPorts.map(({ published, target }) => `${target - portOffset} (${published} on the host)`);
   const option = edit.scheme === 'https' ? 'Add --plain-http, set --https-port' : 'Set --http-port';
   return (

@@ -26,7 +26,6 @@ interface Subject {
   readonly discovered: readonly Discovered[] | undefined;
 }
 
-/** The check runs here and not in the cluster, whose nodes may be too old for it. */
 export function findOpening(current: Document, edited: Document, subject: Subject): Opening | null {
   const { host, running, discovered = [] } = subject;
   const found = new Map(discovered.map(({ pool, backends }) => [pool, backends]));

@@ -44,8 +44,6 @@ export interface Site extends Backends {
   readonly redirectPort?: number;
   /** The names of the ACME certificates that are valid already. */
   readonly issued?: readonly string[];
-  /** True if the cluster supports `health.headers`. */
-  readonly hasCheckHeaders?: boolean;
   /** The backends that pools have found through DNS. */
   readonly discovered?: readonly Discovered[];
   readonly owners?: AppOwners;

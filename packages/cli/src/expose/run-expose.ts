@@ -1,6 +1,6 @@
 /** Applies the edit of `flotilla expose`, and reports on the backends, the address and the certificate. */
 import { isLoopback } from '@flotilla/node';
-import { type DryRunResponse, EXIT, FlotillaError, type Guard, LEVEL_OF, oneLine } from '@flotilla/shared';
+import { type DryRunResponse, EXIT, FlotillaError, type Guard, oneLine } from '@flotilla/shared';
 import { clientPort, publishedHttpsPort } from '@flotilla/shared/apps';
 import { certificatesOf } from '@flotilla/shared/runtime';
 import { CliError } from '../cli-error.ts';
@@ -36,7 +36,7 @@ const BACKEND_WAIT_MS = 15_000;
 const SERVED_WAIT_MS = 5_000;
 
 export interface ExposeOptions
-  extends Omit<Site, 'host' | 'acmeCaPem' | 'issued' | 'redirectPort' | 'hasCheckHeaders' | 'owners' | 'discovered'>,
+  extends Omit<Site, 'host' | 'acmeCaPem' | 'issued' | 'redirectPort' | 'owners' | 'discovered'>,
     GuardOptions {
   /** The long flags on the command line, without defaults and environment variables. */
   readonly typed: readonly string[];
@@ -53,7 +53,6 @@ export async function runExpose(context: ApiContext, host: string, options: Expo
   let site = siteOf(host, options);
   const { node } = await client.get('GET /v1/status');
   const { items: members } = await client.get('GET /v1/members', { query: LOCAL_READ });
-  site = { ...site, hasCheckHeaders: members.every(({ featureLevel }) => featureLevel >= LEVEL_OF.checkHeaders) };
   const guarding = await guardQuery(client, options);
   const print = printerOf(format);
   const review = async ({ warnings }: Pick<SiteEdit, 'warnings'>, preview: DryRunResponse): Promise<boolean> => {

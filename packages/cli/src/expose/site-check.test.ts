@@ -9,10 +9,9 @@ type Options = Partial<Omit<Site, 'to'>> & { readonly to?: string };
 
 const EMPTY: Document = { listeners: [], pools: [], certificates: [{ name: 'one', ...CERTIFICATE_ONE }] };
 const HTTPS = { certificate: 'one' };
-const OLD_CLUSTER = { hasCheckHeaders: false };
 
 const expose = (document: Document, host: string, { to = ':3000', ...options }: Options = {}): Document =>
-  exposeAt(document, host, to, { hasCheckHeaders: true, ...options }).document;
+  exposeAt(document, host, to, options).document;
 
 const checksOf = ({ pools }: Document): string[] =>
   pools.map(({ health }) => [health?.host, ...Object.values(health?.headers ?? {}).toSorted()].join(' '));
@@ -31,13 +30,9 @@ it('sends the name and scheme of each site, also once it has HTTPS', () => {
   expect(checksOf(expose(EMPTY, '*.a.test', HTTPS))).toEqual([' https']);
 });
 
-it('sets no headers in a cluster that does not support them', () => {
-  expect(expose(EMPTY, 'a.test', { ...HTTPS, ...OLD_CLUSTER }).pools[0]!.health).not.toHaveProperty('headers');
-});
-
 it('adds headers to an earlier check only if the check or the scheme changes', () => {
-  const plain = expose(EMPTY, 'a.test', OLD_CLUSTER);
-  const secure = expose(plain, 'a.test', { ...HTTPS, ...OLD_CLUSTER });
+  const plain = withHealth(expose(EMPTY, 'a.test'), { headers: undefined });
+  const secure = withHealth(expose(plain, 'a.test', HTTPS), { headers: undefined });
   expect(expose(secure, 'a.test', HTTPS)).toEqual(secure);
   expect(checksOf(expose(secure, 'a.test', { ...HTTPS, to: ':3001' }))).toEqual(['a.test']);
   expect(checksOf(expose(secure, 'a.test', { ...HTTPS, healthPath: '/up' }))).toEqual(['a.test a.test https']);
@@ -45,7 +40,7 @@ it('adds headers to an earlier check only if the check or the scheme changes', (
 });
 
 it.each([{ host: 'status.internal' }, { port: 8008 }, { protocol: 'tcp' }])('keeps the check %j', (fields) => {
-  const document = withHealth(expose(EMPTY, 'a.test', OLD_CLUSTER), fields);
+  const document = withHealth(expose(EMPTY, 'a.test'), { headers: undefined, ...fields });
   expect(expose(document, 'a.test', HTTPS).pools).toEqual(document.pools);
 });
 
@@ -65,7 +60,7 @@ it('gives the copy of a shared pool the check of its own site', () => {
 });
 
 it('gives a check without a host the one to which the route rewrites requests', () => {
-  const first = withHealth(expose(EMPTY, 'a.test', OLD_CLUSTER), { host: null });
+  const first = withHealth(expose(EMPTY, 'a.test'), { headers: undefined, host: null });
   const [listener] = first.listeners;
   const routes = listener!.routes.map((route) => ({ ...route, rewrite: { host: 'app.internal' } }));
   const rewriting = stored({ ...first, listeners: [{ ...listener, routes }] });

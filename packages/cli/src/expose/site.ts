@@ -112,8 +112,8 @@ function expand(
   site: Site,
   { name = 'site', ...fields }: Partial<Pool & Omit<Rules, 'warnings'>>,
 ) {
-  const { host, redirectPort = site.httpsPort, hasCheckHeaders = false } = site;
-  const options = { keepsNames: true, redirectPort, hasCheckHeaders };
+  const { host, redirectPort = site.httpsPort } = site;
+  const options = { keepsNames: true, redirectPort };
   return expandApp({ ...fields, app: name, hosts: [host] }, placement, options);
 }
 

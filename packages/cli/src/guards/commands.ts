@@ -14,7 +14,6 @@ import {
   guardQuery,
   healthyOption,
   readGuards,
-  tooOld,
   watchOption,
   withLimitOptions,
 } from './options.ts';
@@ -44,7 +43,7 @@ export function guardsCommand(): Command {
       if (options.wait === true)
         return follow(context, revision ?? (await only(client, await activeGuards(client), 'guarded change')), options);
       if (revision === undefined) {
-        const items = await allGuards(client);
+        const items = await readGuards(client);
         return show(renderList(format, { value: { items }, rows: items, columns: COLUMNS }));
       }
       const guard = await client.get('GET /v1/guards/:revision', { params: { revision } });
@@ -158,14 +157,8 @@ async function abort({ client, format }: ApiContext, revision: number): Promise<
   if (body.status !== 'undone') process.exitCode = EXIT.failure;
 }
 
-async function allGuards(client: ApiClient): Promise<readonly Guard[]> {
-  const guards = await readGuards(client);
-  if (guards === null) throw tooOld();
-  return guards;
-}
-
 const activeGuards = async (client: ApiClient): Promise<Guard[]> =>
-  (await allGuards(client)).filter(({ endedAt }) => endedAt === null);
+  (await readGuards(client)).filter(({ endedAt }) => endedAt === null);
 
 const isShift = ({ shift }: Guard): boolean => shift !== null;
 

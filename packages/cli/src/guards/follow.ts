@@ -126,9 +126,7 @@ async function joinGuards(context: Context, revision: number, options: VerdictOp
  * since. Shifts are left out, because only their own command repeats them.
  */
 async function guardsAt(client: ApiClient, revision: number, item?: string): Promise<Guard[]> {
-  const guards = ((await readGuards(client)) ?? []).filter(
-    (guard) => guard.shift === null && guard.revision <= revision,
-  );
+  const guards = (await readGuards(client)).filter((guard) => guard.shift === null && guard.revision <= revision);
   if (guards.length === 0) return [];
   const { items } = await client.get('GET /v1/config/history', { query: { limit: HISTORY_MAX_COUNT } });
   const createdAt = items.find((item) => item.revision === revision)?.at ?? Infinity;
@@ -173,7 +171,7 @@ export async function whenDeleted(
     return (await deleting).body;
   } catch (error) {
     if (!hasErrorCode(error, 404) || !joinsGuards(options) || !WHOLE_ITEM.test(options.item)) throw error;
-    const guards = (await readGuards(client)) ?? [];
+    const guards = await readGuards(client);
     for (const guard of guards)
       if (guard.endedAt === null && guard.shift === null && (await covers(client, guards, guard, options.item)))
         return { revision: guard.revision, changed: false };

@@ -2,7 +2,7 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { EXIT, type Guard, parseDurationMs } from '@flotilla/shared';
 import { CliError } from '../cli-error.ts';
-import { type ApiClient, joinQueries, LOCAL_READ, nullOn, type Query } from '../client/index.ts';
+import { type ApiClient, joinQueries } from '../client/index.ts';
 import { duration } from '../command-base/index.ts';
 
 /** The bounds of the latency buckets. The schema has them too, but takes too long to load for every command. */
@@ -72,17 +72,12 @@ export async function guardQuery(client: ApiClient, options: GuardOptions): Prom
 async function watchQuery(client: ApiClient, options: GuardOptions): Promise<string> {
   await checkWatch(client, options);
   const { guard, confirmWithin, maxLatency, max4xx } = options;
-  const query = joinQueries({
+  return joinQueries({
     guardMs: guard === false ? 0 : guard,
     confirmWithinMs: confirmWithin,
     maxLatencyMs: maxLatency,
     max4xxPercent: max4xx,
   });
-  if (query === '') return '';
-  if ((await readGuards(client, LOCAL_READ)) !== null) return query;
-  // A version without guards has no default to disable.
-  if (query === 'guardMs=0') return '';
-  throw tooOld();
 }
 
 /** Throws if an option does not fit the length of the watch, which may be the cluster's default. */
@@ -106,13 +101,7 @@ export async function defaultWatchMs(client: ApiClient): Promise<number | undefi
   return (await client.get('GET /v1/config')).settings.guard?.watchMs;
 }
 
-export const tooOld = (): CliError =>
-  new CliError(
-    EXIT.failure,
-    'this node runs a version without guards, so nothing was changed; upgrade all nodes first',
-  );
-
-/** Returns the newest guard first, or null if the node's version has no guards. */
-export async function readGuards(client: ApiClient, query: Query = ''): Promise<readonly Guard[] | null> {
-  return (await client.get('GET /v1/guards', { query }).catch(nullOn(404)))?.items ?? null;
+/** Returns the newest guard first. */
+export async function readGuards(client: ApiClient): Promise<readonly Guard[]> {
+  return (await client.get('GET /v1/guards')).items;
 }

@@ -43,14 +43,7 @@ import {
   statefulSetPath,
   type Taint,
 } from './release.ts';
-import {
-  assertNotCrashing,
-  drainMember,
-  observedSet,
-  STOPS_ABRUPTLY,
-  undrain,
-  waitForSettledAddresses,
-} from './rollout.ts';
+import { assertNotCrashing, drainMember, observedSet, undrain, waitForSettledAddresses } from './rollout.ts';
 
 const PREVIOUS_ANNOTATION = 'flotilla.dev/previous-nodes';
 /** The UIDs of the pods from before the upgrade. Kubernetes creates new ones before the second hook starts. */
@@ -94,7 +87,6 @@ function podFacts(pod: Pod, oldUids: readonly string[]): PodFacts {
   return {
     name: metadata.name,
     ordinal: ordinalOf(pod),
-    // The pods of charts up to 0.4.0 lack the annotation.
     machine: name ? { name, id: idOf(name), address: canonical(addresses[name] ?? status.hostIP ?? '') } : null,
     isReady: isReady(pod),
     isTerminating: metadata.deletionTimestamp !== undefined,
@@ -128,8 +120,6 @@ export async function checkMachines(release: Release, set: StatefulSet): Promise
   const refusal = (why: string): Refusal => new Refusal(`machines cannot change: ${why}`);
   if (found.members === null && found.errors.some((error) => hasErrorCode(error, 401)))
     throw refusal('the nodes accept no admin token in plain text from apiTokens in the Secret');
-  if (found.members?.some(({ version }) => STOPS_ABRUPTLY.test(version)))
-    throw refusal('a member runs version 0.3.0. Upgrade with the same machines first');
   if (release.tls && pods.some((pod) => isReady(pod) && !hasTls(pod)))
     throw refusal('a new machine cannot join nodes without TLS. Upgrade with the same machines first');
   const isFormed =
@@ -141,7 +131,7 @@ export async function checkMachines(release: Release, set: StatefulSet): Promise
     const metadata = { annotations: { [PREVIOUS_ANNOTATION]: previousIds.join(), [OLD_PODS_ANNOTATION]: uids.join() } };
     await eventually('the StatefulSet', () => patchObject(statefulSetPath(release), { metadata, spec: ON_DELETE }));
     for (const { id, alive } of surplusMembers(situation)) {
-      if (alive) await drainMember(release, id, false);
+      if (alive) await drainMember(release, id);
       await eventually(`the removal of ${id}`, () => remove(release, id));
     }
   };

@@ -1,9 +1,6 @@
-/**
- * Releases the pods that hold.ts holds back, each once its node may stop. Nodes up to version 0.3.0 cut their
- * connections when they stop, so they are drained first.
- */
+/** Releases the pods that hold.ts holds back, each once its node may stop. */
 import { errorText } from '@flotilla/shared';
-import { type ApiClient, LOCAL_READ, nullOn } from '../client/index.ts';
+import { type ApiClient, nullOn } from '../client/index.ts';
 import { ROUTES_WAIT_MS } from '../limits.ts';
 import { remark, show } from '../output/index.ts';
 import { Deadline } from '../wait.ts';
@@ -25,7 +22,6 @@ import {
   statefulSetOf,
 } from './release.ts';
 
-export const STOPS_ABRUPTLY = /^0\.[0-3]\./;
 /** Distinguishes the drains of this hook from those of an operator. */
 const DRAIN_REASON = 'helm upgrade';
 const RESTARTS_MAX_COUNT = 2;
@@ -65,8 +61,6 @@ export async function completeRollout(release: Release): Promise<void> {
     // A change that restarts nothing need not wait for these machines.
     if (outdated.length === 0) return setStrategy(release, partitioned(0));
   }
-  // A single node has no peer to drain to.
-  const drains = replicas > 1 && partitionOf(set) > 0 && (await hasAbruptMember(release));
   // If the pod of a missing machine comes first, the loop would time out without the reason. The pod of a machine that
   // has just died still counts as ready.
   const running = outdated.filter(isReady);
@@ -76,29 +70,13 @@ export async function completeRollout(release: Release): Promise<void> {
     const isHeld = ordinal < partitionOf(set);
     const stops =
       isHeld && (await outdatedPods(release, set)).some(({ metadata }) => metadata.name === nameOf(ordinal));
-    const previous = ordinal + 1 < replicas ? nameOf(ordinal + 1) : null;
-    // A node that returns takes addresses from the others. An old node keeps the connections that it had on them, and
-    // another move would cut those. So only the first node, which must take over, returns before the next has drained.
-    const returnsLater = stops && drains && ordinal + 2 < replicas ? previous : null;
-    if (previous !== null && returnsLater === null) await resume(release, previous, set);
-    if (stops && drains) {
-      if (previous !== null && returnsLater === null) await waitForSettledAddresses(release);
-      await drain(release, nameOf(ordinal), returnsLater);
-      if (returnsLater !== null) await resume(release, returnsLater, set);
-    } else if (stops) await assertMayStop(release, nameOf(ordinal));
+    if (ordinal + 1 < replicas) await resume(release, nameOf(ordinal + 1), set);
+    if (stops) await assertMayStop(release, nameOf(ordinal));
     if (isHeld) await setStrategy(release, partitioned(ordinal));
     await eventually(`the pod ${nameOf(ordinal)}`, () => startedPod(release, nameOf(ordinal), set));
   }
   await resume(release, nameOf(0), set);
 }
-
-const hasAbruptMember = (release: Release): Promise<boolean> =>
-  eventually('the versions of the members', async () => {
-    const client = await clientOf(release);
-    // Without a valid token, no node can be drained.
-    const members = await client?.get('GET /v1/members', { query: LOCAL_READ }).catch(nullOn(401));
-    return members?.items.some(({ version }) => STOPS_ABRUPTLY.test(version)) ?? false;
-  });
 
 /** Replaces the pods that do not run, whatever their numbers, because the upgrade may be their repair. */
 async function replaceBrokenPods(release: Release, set: StatefulSet, absent: readonly string[]): Promise<void> {
@@ -159,26 +137,14 @@ export function assertNotCrashing(pod: Pod): void {
     throw new Refusal(`the pod ${pod.metadata.name} does not start:\n${lastState?.terminated?.message ?? ''}`);
 }
 
-/** `drained` is a pod that is not ready only because its node is drained too. */
-async function drain(release: Release, name: string, drained: string | null): Promise<void> {
-  const id = await eventually(`the pods other than ${name}`, async () => {
-    const pods = await podsOf(release);
-    const own = pods.find(({ metadata }) => metadata.name === name);
-    const late = pods.find((pod) => pod !== own && pod.metadata.name !== drained && !isReady(pod));
-    if (own === undefined || late !== undefined) throw new Error(`${late?.metadata.name ?? name} is not ready`);
-    return nodeIdOf(release, own);
-  });
-  await drainMember(release, id, drained !== null);
-}
-
-export async function drainMember(release: Release, id: string, force: boolean): Promise<void> {
+export async function drainMember(release: Release, id: string): Promise<void> {
   const params = { id };
   show(`draining ${id}`);
   // The cluster refuses while BGP routes return, but also for good if it has two nodes or nothing to serve.
   const unforced = new Deadline(ROUTES_WAIT_MS);
   const client = await eventually(`the start of the drain of ${id}`, async () => {
     const ready = await readyClient(release);
-    const query = { force: force || unforced.hasPassed };
+    const query = { force: unforced.hasPassed };
     await ready.call('PUT /v1/members/:id/drain', { params, query, body: { reason: DRAIN_REASON } });
     return ready;
   });

@@ -90,7 +90,7 @@ async function doubtOfBackend(
     const isFault = isRejection(detail) || detail.includes('refused');
     return { text: ok && !isFault && page === undefined ? `${text}. ${CHECK_ADVICE}` : text, isFault };
   } catch (error) {
-    // An older node lacks the route, and a witness connects to no backend.
+    // A witness connects to no backend.
     if (!(error instanceof ApiError)) throw error;
     return { text: `this node cannot check ${subject}: ${errorText(error)}`, isFault: false };
   }

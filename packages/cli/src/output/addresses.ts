@@ -13,14 +13,9 @@ export interface AddressSummary {
 
 export const STEERING_FIX = `Correct the node's settings or network, or the address. For details, run: ${FLOTILLA} steering`;
 
-export function summarizeAddresses(steering: ApiResponse<'GET /v1/steering'>, hasQuorum: boolean): AddressSummary[] {
+export function summarizeAddresses(steering: ApiResponse<'GET /v1/steering'>): AddressSummary[] {
   const { addresses, nodes, isObserved = false } = steering;
   return addresses.map(({ name, address, holders, reason, isUnserved = false, fix = STEERING_FIX }) => {
-    // Without a quorum, versions up to 0.6.0 report the last holder that they knew.
-    if (!hasQuorum && !isObserved) {
-      const message = `${address}: its holder is unknown, and clients may be unable to connect`;
-      return { address, where: 'an unknown node', problem: { message, fix: 'Start a majority of the voting nodes.' } };
-    }
     // A node keeps the lease of an address that it cannot hold if no other node can hold it either.
     const serving = holders.filter(
       (holder) => isObserved || nodes.some(({ id, can }) => id === holder && can.includes(name)),

@@ -1,24 +1,11 @@
-/**
- * Finds pools without a healthy backend and explains why. Their requests fail even though the configuration is valid.
- */
+/** Explains why pools have no healthy backend. Their requests fail even though the configuration is valid. */
 import { type BackendHealth, failsOpen, isRejection, type PoolConfig } from '@flotilla/shared';
-import { type ApiClient, LOCAL_READ, type MayLack } from '../client/index.ts';
-
-/** Version 0.1.0 does not send `state`. */
-type Health = MayLack<BackendHealth, 'state'>;
+import { type ApiClient, LOCAL_READ } from '../client/index.ts';
 
 /** Maps each pool that has no usable backend to the health of its backends. */
-export type PoolsDown = ReadonlyMap<string, readonly Health[]>;
+export type PoolsDown = ReadonlyMap<string, readonly BackendHealth[]>;
 
-export const isInService = ({ state = 'enabled', weight }: Health): boolean => state === 'enabled' && weight !== 0;
-
-/** For versions up to 0.6.0, which do not list their problems. */
-export async function findPoolsDown(client: ApiClient): Promise<PoolsDown> {
-  const { items } = await client.get('GET /v1/health', { query: LOCAL_READ });
-  const pools = Map.groupBy(items, ({ pool }) => pool);
-  const isServing = (item: Health): boolean => item.verdict === 'up' && isInService(item);
-  return new Map([...pools].filter(([, backends]) => !backends.some(isServing)));
-}
+export const isInService = ({ state, weight }: BackendHealth): boolean => state === 'enabled' && weight !== 0;
 
 /** Maximum number of backends to list in a warning. */
 const NAMED_COUNT = 3;
@@ -42,7 +29,7 @@ export async function describePoolsDown(client: ApiClient, down: PoolsDown): Pro
   });
 }
 
-function reasonOf({ verdict, state = 'enabled', reason, observers }: Health): string {
+function reasonOf({ verdict, state, reason, observers }: BackendHealth): string {
   if (verdict === 'up') return state === 'enabled' ? 'weight 0' : state;
   return observers.find(({ ok }) => !ok)?.detail ?? reason;
 }
@@ -50,7 +37,7 @@ function reasonOf({ verdict, state = 'enabled', reason, observers }: Health): st
 const LISTED_STATUSES_MAX_COUNT = 4;
 
 /** Suggests changing the health check if it fails with an unexpected status. */
-function adviceOf({ name, health }: PoolConfig, backends: readonly Health[]): string {
+function adviceOf({ name, health }: PoolConfig, backends: readonly BackendHealth[]): string {
   const isWrongStatus = (reason: string): boolean => reason.startsWith('status ') && !isRejection(reason);
   if (health.protocol !== 'http' || !backends.map(reasonOf).some(isWrongStatus)) return '';
   const { expectStatus } = health;

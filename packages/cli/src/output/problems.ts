@@ -1,6 +1,6 @@
 /** Reads and formats the current problems, for `problems`, `status` and `doctor`. The nodes decide what is one. */
 import { type ApiResponse, errorText, type JournalEntry, oneLine, type Problem } from '@flotilla/shared';
-import { type ApiClient, hasErrorCode } from '../client/index.ts';
+import type { ApiClient } from '../client/index.ts';
 import { FLOTILLA } from '../invocation.ts';
 import { duration } from './render.ts';
 import { colors } from './terminal.ts';
@@ -41,9 +41,7 @@ export function incompleteReason({ isComplete, nodes }: ApiResponse<'GET /v1/pro
   return `no report from ${first.id}${failed.length > 1 ? ` and ${failed.length - 1} more` : ''}: ${first.error}`;
 }
 
-/** Versions up to 0.6.0 lack the route. */
-export const problemsError = (error: unknown): string =>
-  hasErrorCode(error, 404) ? "this node's version does not list problems" : errorText(error).replace(/\n\s*/g, ' ');
+export const problemsError = (error: unknown): string => errorText(error).replace(/\n\s*/g, ' ');
 
 export interface FoundProblems {
   /** Null if the node has no list. */

@@ -7,7 +7,7 @@ import { GRADES, type Page, type PageResult, resultOf } from './pages.ts';
 /** A page that is slow with both releases must not count as one without a response. */
 const PAGE_TIMEOUT_MS = 15_000;
 const PAGES_AT_ONCE_COUNT = 4;
-/** An older node lacks the route, a witness connects to no backend, and an operator may request only some pages. */
+/** The backend may be gone, a witness connects to no backend, and an operator may request only some pages. */
 const REFUSALS = new Set(['NOT_FOUND', 'CONFLICT', 'FORBIDDEN']);
 
 interface Target {
@@ -19,8 +19,6 @@ export class Prober {
   readonly #client: ApiClient;
   /** Why the last probe that was refused has no result. */
   refusal = '';
-  /** True if a node up to version 0.7.0 has loaded a page, but without its redirects and files. */
-  wasShallow = false;
 
   constructor(client: ApiClient) {
     this.#client = client;
@@ -33,30 +31,27 @@ export class Prober {
 
   /** Returns null if no node requests the page. */
   async page(backend: Target, { scheme, host, path }: Page): Promise<PageResult | null> {
-    const body = { scheme, path, timeoutMs: PAGE_TIMEOUT_MS, ...(host !== null && { host }) };
-    const probe =
-      (await this.#probe(backend, { ...body, follow: true }, PAGE_TIMEOUT_MS)) ??
-      (await this.#probe(backend, body, PAGE_TIMEOUT_MS));
+    const body = { scheme, path, follow: true, timeoutMs: PAGE_TIMEOUT_MS, ...(host !== null && { host }) };
+    const probe = await this.#probe(backend, body, PAGE_TIMEOUT_MS);
     if (probe === null) return null;
-    this.wasShallow ||= probe.followed === undefined;
     const result = resultOf(probe);
     const destination = destinationOf(probe);
     if (destination === undefined || result.grades.status !== GRADES.good) return result;
     // Some sites send each visitor to a page with a new random name.
-    const again = await this.#probe(backend, { ...body, follow: true }, PAGE_TIMEOUT_MS);
+    const again = await this.#probe(backend, body, PAGE_TIMEOUT_MS);
     const isSteady = again !== null && destinationOf(again) === destination;
     return isSteady ? { ...result, grades: { ...result.grades, destination } } : result;
   }
 
   async #probe({ pool, id }: Target, body: object, timeoutMs: number): Promise<BackendProbe | null> {
     const repeatAfterMs = timeoutMs + FAILOVER.repeatAfterMs;
-    const call = { params: { pool, name: id }, body, repeatAfterMs, skipsNotFound: true };
+    const call = { params: { pool, name: id }, body, repeatAfterMs };
     try {
       return (await this.#client.call('POST /v1/pools/:pool/backends/:name/probe', call)).body;
     } catch (error) {
       // The route's limits on hosts and paths are stricter than those of the configuration.
       if (!(error instanceof ApiError) || !(REFUSALS.has(error.code) || error.status === 400)) throw error;
-      this.refusal = error.code === 'NOT_FOUND' ? 'the node is too old to send probes' : error.message;
+      this.refusal = error.message;
       return null;
     }
   }

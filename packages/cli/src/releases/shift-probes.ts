@@ -1,7 +1,7 @@
 /** Compares the pages of the two pools of a shift, before any client is sent to the new one. */
 import { type BackendHealth, EXIT, isHealthy, isInService } from '@flotilla/shared';
 import { CliError } from '../cli-error.ts';
-import { type ApiClient, nullIfUnsupported } from '../client/index.ts';
+import type { ApiClient } from '../client/index.ts';
 import { remark } from '../output/index.ts';
 import { poll } from '../wait.ts';
 import * as pages from './pages.ts';
@@ -31,8 +31,7 @@ interface Question {
 export async function probeShift(client: ApiClient, shift: Shift, options: ProbeOptions): Promise<void> {
   const { probe: named = [], accept = [] } = options;
   if (named === false) return remark('unproven: no page was requested, because of --no-probe');
-  const plan = await client.call('POST /v1/shifts/plan', { body: shift }).catch(nullIfUnsupported);
-  if (plan === null) return remark('unproven: no page was requested, because the node is too old');
+  const plan = await client.call('POST /v1/shifts/plan', { body: shift });
   const { from, routes } = plan.body;
   if (from === null) return;
   const { to } = shift;
@@ -98,9 +97,7 @@ async function serversOf(client: ApiClient, pool: string): Promise<string[]> {
 async function refuse(client: ApiClient, { from, to }: { from: string; to: string }, worse: readonly Question[]) {
   const evidence = worse.flatMap(({ text }) => text ?? []).slice(0, EVIDENCE_MAX_COUNT);
   const reason = (evidence[0] ?? '').slice(0, REASON_MAX_CHARS).toWellFormed();
-  await client
-    .call('POST /v1/deployments', { body: { pool: to, refusedShift: { from, reason } } })
-    .catch(nullIfUnsupported);
+  await client.call('POST /v1/deployments', { body: { pool: to, refusedShift: { from, reason } } });
   const lines = [
     `pool ${to} serves worse than pool ${from}, so nothing was shifted:`,
     ...evidence.map((text) => `  ${text}`),

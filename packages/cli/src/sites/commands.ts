@@ -1,8 +1,8 @@
 /** `flotilla sites` with its subcommands `drain` and `undrain`. */
 import { type Command, InvalidArgumentError } from 'commander';
-import { EXIT, type SitesStatus } from '@flotilla/shared';
+import { EXIT } from '@flotilla/shared';
 import { CliError } from '../cli-error.ts';
-import { type ApiClient, explainOn } from '../client/index.ts';
+import type { ApiClient } from '../client/index.ts';
 import { apiCommand, durationOption, withSubcommands } from '../command-base/index.ts';
 import { FLOTILLA } from '../invocation.ts';
 import { showDone, showStep } from '../output/index.ts';
@@ -29,19 +29,14 @@ export function sitesCommand(): Command {
   const sites = apiCommand('sites', 'Show the locations, which are clusters behind one DNS name, or evacuate one');
   return withSubcommands(sites, drainCommand(), undrainCommand())
     .run(async ({ client, format }) => {
-      const status = await requireEndpoint(client);
+      const status = await client.get('GET /v1/sites');
       showDone(format, status.site === null ? NO_SITES : sitesText(status), status);
     })
     .examples('sites', 'sites drain fra --reason "power work"', 'sites undrain fra');
 }
 
-const requireEndpoint = (client: ApiClient): Promise<SitesStatus> =>
-  client
-    .get('GET /v1/sites')
-    .catch(explainOn(404, 'the node runs a version that does not support locations; upgrade it first'));
-
 async function requireSite(client: ApiClient, site: string): Promise<void> {
-  const names = (await requireEndpoint(client)).sites.map(({ name }) => name);
+  const names = (await client.get('GET /v1/sites')).sites.map(({ name }) => name);
   if (names.length === 0) throw new CliError(EXIT.failure, NO_SITES);
   if (!names.includes(site))
     throw new CliError(EXIT.failure, `there is no location "${site}"; the locations are ${names.join(', ')}`);

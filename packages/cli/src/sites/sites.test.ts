@@ -159,14 +159,3 @@ it('fails at the deadline with advice, and rejects an unknown site', async () =>
   const unknown = await run(server, 'drain', 'ams');
   expect([unknown.code, unknown.stderr]).toEqual([1, expect.stringContaining('the locations are fra, nyc, obs')]);
 });
-
-it('explains that a node is too old for sites, and still shows its status', async () => {
-  const body = { live: true, items: [], node: { id: 'n1' }, ready: true, leader: null, warnings: [], proxyThreads: [] };
-  const server = await serve(({ url }, response) =>
-    response
-      .writeHead(url === '/v1/sites' ? 404 : 200)
-      .end(JSON.stringify(url?.startsWith('/v1/steering') ? { addresses: [] } : body)),
-  );
-  expect((await run(server)).stderr).toContain('does not support locations');
-  expect((await runInThread({ args: ['status', '--server', server], env: {} })).code).toBe(0);
-});

@@ -1,7 +1,7 @@
 /** Runs a deployment of the pool `web` against a model of the API. */
 import type { DeployOptions } from '../commands/operations/deploy/context.ts';
 import { Deployment } from '../commands/operations/deploy/deployment.ts';
-import { openLedger } from '../commands/operations/deploy/log-ledger.ts';
+import { openLedger } from '../commands/operations/deploy/ledger.ts';
 import type { ModelBackend, PoolModel } from './pool-model.ts';
 
 interface Scenario extends Partial<DeployOptions> {

@@ -1,12 +1,6 @@
 /** A model of the API that a deployment uses. Its backends are idle, and their states take effect at once. */
 import { text } from 'node:stream/consumers';
-import {
-  type BackendHealth,
-  type BackendRelease,
-  type BackendState,
-  type BackendUsage,
-  MARKER_START,
-} from '@flotilla/shared';
+import type { BackendHealth, BackendRelease, BackendState, BackendUsage } from '@flotilla/shared';
 import { ApiClient, parseServers } from '../client/index.ts';
 import { serve } from './stub-api.ts';
 
@@ -23,10 +17,6 @@ export interface ModelBackend extends Pick<BackendHealth, 'failure'> {
   status: number;
 }
 
-/** Where a deployment keeps its state. A cluster below feature level 10 has only leases. */
-export const LEDGERS = ['log', 'leases'] as const;
-export type LedgerType = (typeof LEDGERS)[number];
-
 type ReleaseRow = Omit<BackendRelease, 'backend'>;
 
 interface Body extends Partial<Omit<ReleaseRow, 'hold'>> {
@@ -35,7 +25,6 @@ interface Body extends Partial<Omit<ReleaseRow, 'hold'>> {
   readonly status?: string;
   readonly state?: BackendState;
   readonly path?: string;
-  readonly holder?: string;
 }
 
 const LISTENERS = [
@@ -44,14 +33,14 @@ const LISTENERS = [
 
 export class PoolModel {
   backends: ModelBackend[] = [];
+  /** The holder of each lease, by its name. */
   readonly leases = new Map<string, string>();
   /** The records of the log, by `pool/id`. */
   readonly releases = new Map<string, ReleaseRow>();
   /** The status of each deployment in the log. The index is its ID. */
   readonly deployments: string[] = [];
-  ledger: LedgerType = 'log';
   client!: ApiClient;
-  /** Older nodes lack this route. */
+  /** A witness sends no probes. */
   hasProbes = true;
   /** Returns the outcomes that a backend adds between two reads. Without it, the model counts no requests. */
   load?: (backend: ModelBackend) => Readonly<Record<string, number>>;
@@ -64,13 +53,8 @@ export class PoolModel {
   readonly #counts = new Map<ModelBackend, Record<string, number>>();
 
   /** `targets` lists the backends as `pool/id`. Those with the same ID have the same address. */
-  static async start(
-    ledger: LedgerType,
-    targets: string,
-    health: object = { protocol: 'http', path: '/ready' },
-  ): Promise<PoolModel> {
+  static async start(targets: string, health: object = { protocol: 'http', path: '/ready' }): Promise<PoolModel> {
     const model = new PoolModel();
-    model.ledger = ledger;
     for (const target of targets.split(' ')) model.add(target);
     const server = await serve((request, response) => {
       void text(request).then((body) => {
@@ -91,21 +75,19 @@ export class PoolModel {
     return out.map(({ pool, id, state }) => `${pool}/${id}${state === 'draining' ? '(draining)' : ''}`).join(' ');
   }
 
-  /** How many backends a deployment holds, in either ledger. */
+  /** How many backends a deployment holds. */
   get holdCount(): number {
-    const markers = [...this.leases.values()].filter((holder) => holder.startsWith(MARKER_START));
-    return markers.length + [...this.releases.values()].filter(({ hold }) => hold !== undefined).length;
+    return [...this.releases.values()].filter(({ hold }) => hold !== undefined).length;
   }
 
-  /** Whether neither ledger has anything that would concern a later deployment. */
+  /** Whether the ledger has nothing that would concern a later deployment. */
   get isClean(): boolean {
     const isTouched = ({ release, hold }: ReleaseRow): boolean => release !== 'previous' || hold !== undefined;
-    return this.leases.size === 0 && !this.releases.values().some(isTouched);
+    return !this.releases.values().some(isTouched);
   }
 
   /** Ends the holds of all backends, as `flotilla maintenance` does for one. */
   endHolds(): void {
-    for (const [name, holder] of this.leases) if (holder.startsWith(MARKER_START)) this.leases.delete(name);
     for (const [target, { hold: _hold, ...row }] of this.releases) this.releases.set(target, row);
   }
 
@@ -129,13 +111,11 @@ export class PoolModel {
     return this.add(replacement);
   }
 
-  /** Returns a function that puts the backends and both ledgers back into their present state. */
+  /** Returns a function that puts the backends and the ledger back into their present state. */
   save(): () => void {
-    const [backends, leases, releases] = structuredClone([this.backends, this.leases, this.releases] as const);
+    const [backends, releases] = structuredClone([this.backends, this.releases] as const);
     return () => {
       this.backends = backends;
-      this.leases.clear();
-      for (const [name, holder] of leases) this.leases.set(name, holder);
       this.releases.clear();
       for (const [target, row] of releases) this.releases.set(target, row);
     };
@@ -144,9 +124,8 @@ export class PoolModel {
   #respond(method: string, path: string, body: Body, health: object): object | undefined {
     const [, , kind, name, part, id, action] = path.split('/');
     if (path === '/live') return { live: true };
-    if (kind === 'leases') return this.#lease(method, name ?? '', body);
-    if (kind === 'deployments' || part === 'releases' || action === 'release')
-      return this.ledger === 'log' ? this.#record(path, body) : undefined;
+    if (kind === 'leases') return this.#lease(method, name ?? '');
+    if (kind === 'deployments' || part === 'releases' || action === 'release') return this.#record(path, body);
     if (kind === 'pools' && part === undefined)
       return { name, discover: this.discovers ? {} : null, health: { timeoutMs: 1_000, ...health } };
     if (kind === 'pools' && part === 'outcomes') return this.load && this.#outcomes(name ?? '');
@@ -210,10 +189,9 @@ export class PoolModel {
     return {};
   }
 
-  #lease(method: string, name: string, { holder = '' }: Body): object {
-    if (method === 'POST') this.leases.set(name, holder);
+  #lease(method: string, name: string): object {
     if (method === 'DELETE') this.leases.delete(name);
-    return { items: [...this.leases].map(([key, value]) => ({ name: key, holder: value, token: 1 })) };
+    return { items: [...this.leases].map(([key, holder]) => ({ name: key, holder, token: 1 })) };
   }
 
   #backend(backend: ModelBackend, action: string | undefined, { state, path }: Body): object {

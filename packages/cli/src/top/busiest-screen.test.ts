@@ -22,6 +22,7 @@ function busiest(rowsCount = 1): Busiest {
     slowestPaths: paths,
     failingPaths: paths,
     blocked: [],
+    gateways: [],
     nodes: [
       { id: 'n2', error: null },
       { id: 'n3', error: 'the node is down or unreachable' },

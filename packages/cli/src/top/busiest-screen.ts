@@ -20,7 +20,7 @@ export function fittingRowsCount(screen: 'clients' | 'paths', linesCount: number
 }
 
 export function renderClients(busiest: Busiest, host: string | undefined): string {
-  const { requestsPerSecond, gateways = [] } = busiest;
+  const { requestsPerSecond, gateways } = busiest;
   const columns: Column<BusyClient>[] = [
     { title: 'client', get: ({ client }) => clientText(busiest, client) },
     { title: 'req/s', get: (row) => rate(row.requestsPerSecond) },
@@ -46,7 +46,7 @@ export function renderClients(busiest: Busiest, host: string | undefined): strin
   ].join('\n');
 }
 
-function clientText({ blocked, gateways = [] }: Busiest, client: string): string {
+function clientText({ blocked, gateways }: Busiest, client: string): string {
   const notes = [...(gateways.includes(client) ? ['gateway'] : []), ...(blocked.includes(client) ? ['blocked'] : [])];
   return notes.length === 0 ? client : `${client} (${notes.join(', ')})`;
 }

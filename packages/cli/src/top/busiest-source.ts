@@ -1,6 +1,6 @@
 /** Reads the busiest clients and paths for `flotilla top`. The node that responds collects them from the others. */
 import { BUSIEST_MAX_COUNT } from '@flotilla/shared';
-import { type ApiClient, explainOn, hasErrorCode, type Query } from '../client/index.ts';
+import { type ApiClient, hasErrorCode, type Query } from '../client/index.ts';
 import type { Busiest } from './busiest-screen.ts';
 
 export class BusiestSource {
@@ -14,12 +14,10 @@ export class BusiestSource {
   }
 
   read(limit: number): Promise<Busiest> {
-    return this.#client
-      .get('GET /v1/busiest', { query: this.#query(limit), skipsNotFound: true })
-      .catch(explainOn(404, 'the version of this node does not count clients and paths; upgrade it'));
+    return this.#client.get('GET /v1/busiest', { query: this.#query(limit) });
   }
 
-  /** Returns only the top rows. The overview also works for a viewer and with an older node, so errors are ignored. */
+  /** Returns only the top rows. The overview also works for a viewer, so errors are ignored. */
   async readIfAvailable(): Promise<Busiest | undefined> {
     if (this.#isForbidden) return undefined;
     try {

@@ -59,10 +59,7 @@ export class Rates {
 }
 
 function failuresOf(samples: readonly Sample[]): Map<string, number> {
-  // Versions up to 0.6.0 do not have this metric, and show failures only as statuses.
-  return samples.some(({ name }) => name === 'flotilla_failures_total')
-    ? sumOf(samples, 'flotilla_failures_total', ({ retried }) => retried === 'false')
-    : sumOf(samples, 'flotilla_requests_total', ({ code_class }) => code_class === '5xx');
+  return sumOf(samples, 'flotilla_failures_total', ({ retried }) => retried === 'false');
 }
 
 function add(rates: Map<string, Rate>, key: string, { perSecond, errorsPerSecond }: Rate): void {

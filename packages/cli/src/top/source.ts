@@ -50,7 +50,7 @@ export interface TopView {
   readonly backends: readonly TopBackend[];
   /** The hits and misses of all caches, or '' without any. */
   readonly cache?: string;
-  /** Absent for a viewer, and with an older node. */
+  /** Absent for a viewer. */
   readonly busiest?: Busiest | undefined;
 }
 
@@ -69,7 +69,6 @@ export class TopSource {
       client.get('GET /v1/members', { query: LOCAL_READ }),
       client.get('GET /v1/health', { query: LOCAL_READ }),
     ]);
-    // Old versions lack this route.
     const traffic = client.once('GET /v1/traffic').catch(() => null);
     const statuses = await Promise.all(
       members.items.map(({ id }) => client.once('GET /v1/members/:id/status', { params: { id } }).catch(() => null)),

@@ -74,7 +74,8 @@ describe('top', () => {
     const counts = (b1: number, failed: number) =>
       parseSamples(
         `flotilla_requests_total{pool="api",backend="b1",code_class="2xx"} ${b1}\n` +
-          `flotilla_requests_total{pool="api",backend="b1",code_class="5xx"} ${failed}\n`,
+          `flotilla_requests_total{pool="api",backend="b1",code_class="5xx"} ${failed}\n` +
+          `flotilla_failures_total{pool="api",backend="b1",retried="false"} ${failed}\n`,
       );
     const rates = new Rates();
     rates.update(new Map([['n1', counts(100, 0)]]), 0);

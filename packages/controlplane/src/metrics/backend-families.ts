@@ -5,7 +5,7 @@ import {
   overlayVerdicts,
   reportedVerdict,
   type RoutingSnapshot,
-  type SharedMemory,
+  type ControlMemory,
 } from '@flotilla/shared';
 import { type Family, family, type Sample } from './exposition.ts';
 import type { Shares } from './shares.ts';
@@ -14,7 +14,7 @@ const UP: Readonly<Record<string, number>> = { up: 1, unknown: -1 };
 
 export function backendLoads(
   snapshot: RoutingSnapshot | null,
-  memory: SharedMemory,
+  memory: ControlMemory,
   shares: Shares,
 ): readonly BackendLoad[] {
   const inFlight = new Int32Array(memory.inFlight);
@@ -30,7 +30,7 @@ export function backendLoads(
 
 export function backendFamilies(
   snapshot: RoutingSnapshot | null,
-  memory: SharedMemory,
+  memory: ControlMemory,
   shares: Shares,
   overlay: HealthOverlay,
 ): Family[] {

@@ -8,7 +8,7 @@ import { request as httpRequest } from 'node:http';
 import { request as httpsRequest } from 'node:https';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { BACKEND_SLOTS_MAX, type SharedMemory } from '@flotilla/shared';
+import { BACKEND_SLOTS_MAX, type ControlMemory } from '@flotilla/shared';
 import { createLineLogger } from '@flotilla/shared/runtime';
 import { FatalError, freePorts, NodeLog, waitFor } from '@flotilla/shared/testing';
 import { startControl } from '../control.ts';
@@ -239,7 +239,7 @@ export class TestCluster {
   }
 }
 
-function memory(): SharedMemory {
+function memory(): ControlMemory {
   return {
     inFlight: new SharedArrayBuffer(BACKEND_SLOTS_MAX * Int32Array.BYTES_PER_ELEMENT),
     connections: new SharedArrayBuffer(64 * Int32Array.BYTES_PER_ELEMENT),

@@ -147,8 +147,7 @@ export class SharedPinTable implements PinTable {
   }
 
   #mergeFlags(replaces: boolean, isMoved: boolean): number {
-    // A control thread that sends no view may be an older version, which would take the flags for a part of the slot.
-    if (!replaces || this.#view === null) return 0;
+    if (!replaces) return 0;
     return isMoved ? PIN_REPLACES | PIN_MOVED : PIN_REPLACES;
   }
 

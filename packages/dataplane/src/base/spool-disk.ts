@@ -22,7 +22,6 @@ export class SpoolDisk {
   readonly #lanes = Array.from({ length: OPERATIONS_MAX_COUNT }, (): Promise<unknown> => Promise.resolve());
   #nextLane = 0;
 
-  /** The supervisors of released versions provide no settings. */
   constructor(settings?: BufferSettings, threadId = 0, memory = new MemoryBudget()) {
     this.#memory = memory;
     this.maxBytes = settings?.maxBytes ?? BUFFER_DISK_DEFAULT_BYTES;

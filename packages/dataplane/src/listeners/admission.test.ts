@@ -1,6 +1,6 @@
 /** Tests the limit of connections per client on several proxy threads. */
 import { connect, type Socket } from 'node:net';
-import { allocateClientCounts, type ListenerSpec } from '@flotilla/shared';
+import type { ListenerSpec } from '@flotilla/shared';
 import { freePorts, waitFor } from '@flotilla/shared/testing';
 import { expect, onTestFinished, test } from 'vitest';
 import { startProxyThreads } from '../testing/proxy-threads.ts';
@@ -30,9 +30,6 @@ test('limits the connections of a client per node, including those from before a
   await configure({ maxConnectionsPerClient: 5 });
   expect(await admittedOf(40)).toBe(2);
 
-  // Under an old supervisor, each new control thread provides new memory.
-  const memory = allocateClientCounts(2);
-  for (const thread of threads.threads) thread.send({ type: 'client-counts', memory });
   await configure({ maxConnectionsPerClient: 6, maxConnectionsPerClientScope: 'thread' });
   expect(await admittedOf(40)).toBe(1);
   open.pop()?.destroy();

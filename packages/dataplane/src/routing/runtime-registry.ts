@@ -42,10 +42,7 @@ export interface InFlightCounts {
 /** Returns a proxy thread's views of the node's shared counters. */
 export function sharedCounts(memory: SharedMemory, threadId: number): InFlightCounts {
   const rowBytes = BACKEND_SLOTS_MAX * Int32Array.BYTES_PER_ELEMENT;
-  const own =
-    memory.inFlightByThread === undefined
-      ? new Int32Array(BACKEND_SLOTS_MAX)
-      : new Int32Array(memory.inFlightByThread, threadId * rowBytes, BACKEND_SLOTS_MAX);
+  const own = new Int32Array(memory.inFlightByThread, threadId * rowBytes, BACKEND_SLOTS_MAX);
   return { inFlight: new Int32Array(memory.inFlight), own };
 }
 

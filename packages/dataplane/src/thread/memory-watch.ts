@@ -67,7 +67,7 @@ export class MemoryWatch {
   reports: MemoryReports;
   blockedConnections: () => BlockedConnection[] = () => [];
   readonly #threadId: number;
-  readonly #memory: SharedMemory;
+  readonly #memory: Pick<SharedMemory, 'connections' | 'inFlight'>;
   readonly #gauge: Pick<MemoryGauge, 'read'>;
   readonly #buffers = new BufferCollector();
   readonly #heap = new SmallHeap(() => this.#buffers.collectAll());
@@ -83,7 +83,11 @@ export class MemoryWatch {
   #recovery: NodeJS.Timeout | undefined;
 
   /** The watch lasts as long as its thread, whose end closes the files of the gauge. */
-  constructor(memory: SharedMemory, threadId: number, gauge: Pick<MemoryGauge, 'read'> = new MemoryGauge()) {
+  constructor(
+    memory: Pick<SharedMemory, 'connections' | 'inFlight'>,
+    threadId: number,
+    gauge: Pick<MemoryGauge, 'read'> = new MemoryGauge(),
+  ) {
     this.#threadId = threadId;
     this.#memory = memory;
     this.#gauge = gauge;

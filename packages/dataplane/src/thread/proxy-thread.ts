@@ -320,8 +320,6 @@ class ProxyThread {
         return this.#reconciler.setDiversion(message.isEnabled);
       case 'moved':
         return this.#listeners.endKeepAlive(new Set(message.ips));
-      case 'client-counts':
-        return this.#clientCounts.moveTo(message.memory);
       case 'cache':
         return this.#replaceCache(message.memory);
       case 'memory-reports':

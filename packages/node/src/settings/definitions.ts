@@ -92,7 +92,7 @@ export const SETTINGS = {
   },
   holdUpgrade: {
     value: 'VERSION',
-    help: 'Holds an upgrade from this version until `flotilla upgrade finish`, so that nodes can return to it. Set it in the environment, because 0.5.0 rejects it elsewhere.',
+    help: 'Holds an upgrade from this version until `flotilla upgrade finish`, so that nodes can return to it.',
   },
   backupDir: {
     value: 'DIR',
@@ -166,7 +166,7 @@ export const SETTINGS = {
   },
   warmUpMs: {
     value: 'MS',
-    help: 'Has no effect, and is accepted for compatibility with 0.2.0.',
+    help: 'Has no effect.',
   },
   witness: {
     help: 'Makes this node a witness, which votes but serves no traffic, checks no backends and holds no addresses. Use it as the third member of a two-node cluster.',

@@ -38,19 +38,18 @@ export interface NodeSettings {
   readonly publicAddresses: readonly string[];
   /** A shell command that runs when this node gains or loses a virtual address. */
   readonly addressHook: string | null;
-  readonly backups?: { readonly directory: string; readonly keepCount: number; readonly command: string | null } | null;
-  readonly acmeDnsHook?: string | null;
-  /** An absolute path. It is absent after an upgrade in place from a version without the setting. */
-  readonly geoipFile?: string | null;
+  readonly backups: { readonly directory: string; readonly keepCount: number; readonly command: string | null } | null;
+  readonly acmeDnsHook: string | null;
+  /** An absolute path. */
+  readonly geoipFile: string | null;
   readonly zone: string | null;
-  /** Absent after an upgrade in place from 0.5.0 or earlier. */
-  readonly holdUpgrade?: string | null;
+  readonly holdUpgrade: string | null;
   /** An absolute path. */
   readonly pluginDir: string | null;
-  /** Absolute paths. These three are absent after an upgrade in place from 0.3.0 or earlier. */
-  readonly fileRoots?: readonly string[];
-  readonly socketDirs?: readonly string[];
-  readonly accessLog?: string | null;
+  /** Absolute paths. */
+  readonly fileRoots: readonly string[];
+  readonly socketDirs: readonly string[];
+  readonly accessLog: string | null;
   readonly bufferDir: string | null;
   readonly bufferMaxBytes: number;
   readonly kubernetes: KubernetesSettings | null;
@@ -59,7 +58,7 @@ export interface NodeSettings {
   /** 0 on a witness. */
   readonly proxyThreads: number;
   readonly proxyIo: ProxyIo;
-  /** Has no effect. It is still accepted so that settings written for 0.2.0 remain valid. */
+  /** Has no effect. */
   readonly warmUpMs: number;
   /** Whether the node only votes and serves no traffic. */
   readonly witness: boolean;

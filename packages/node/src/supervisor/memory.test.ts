@@ -6,7 +6,7 @@ import { allocateMemory, forgetThread } from './memory.ts';
 it('subtracts the counts of a dead thread and keeps those of other threads', () => {
   const memory = allocateMemory(2);
   const inFlight = new Int32Array(memory.inFlight);
-  const byThread = new Int32Array(memory.inFlightByThread ?? new SharedArrayBuffer(0));
+  const byThread = new Int32Array(memory.inFlightByThread);
   const connections = new Int32Array(memory.connections);
   inFlight[7] = 5;
   byThread[7] = 2;

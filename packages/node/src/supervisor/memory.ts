@@ -24,10 +24,8 @@ export function allocateMemory(proxyThreads: number): SharedMemory {
 /** Removes a dead proxy thread's share from the shared counters. */
 export function forgetThread(memory: SharedMemory, threadId: number): void {
   Atomics.store(new Int32Array(memory.connections), threadId, 0);
-  if (memory.clientCounts !== undefined) clearClientCounts(memory.clientCounts, threadId);
-  if (memory.udpSockets !== undefined)
-    new Uint8Array(memory.udpSockets, threadId * UDP_SOCKET_SLOTS_COUNT, UDP_SOCKET_SLOTS_COUNT).fill(0);
-  if (memory.inFlightByThread === undefined) return;
+  clearClientCounts(memory.clientCounts, threadId);
+  new Uint8Array(memory.udpSockets, threadId * UDP_SOCKET_SLOTS_COUNT, UDP_SOCKET_SLOTS_COUNT).fill(0);
   const offset = threadId * BACKEND_SLOTS_MAX * Int32Array.BYTES_PER_ELEMENT;
   const own = new Int32Array(memory.inFlightByThread, offset, BACKEND_SLOTS_MAX);
   const inFlight = new Int32Array(memory.inFlight);

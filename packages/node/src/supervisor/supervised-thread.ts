@@ -23,10 +23,8 @@ export class SupervisedThread {
   #stopping = false;
   /** Whether a liveness probe is waiting for its response. */
   #isProbePending = false;
-  /**
-   * Whether the thread has ever responded to a probe. Older code, which an in-place restart can load, ignores probes.
-   */
-  #supportsProbes = false;
+  /** A thread responds to probes only once it has started, which has no time limit. */
+  #hasResponded = false;
 
   constructor(options: SupervisedThreadOptions) {
     this.#options = options;
@@ -43,7 +41,7 @@ export class SupervisedThread {
     const worker = spawnCompactly(this.#options.spawn);
     let failure: unknown = null;
     this.#worker = worker;
-    this.#isProbePending = this.#supportsProbes = false;
+    this.#isProbePending = this.#hasResponded = false;
     worker.once('error', (error: unknown) => {
       failure = error;
     });
@@ -60,7 +58,7 @@ export class SupervisedThread {
    */
   probe(): boolean {
     if (this.#worker === null) return true;
-    if (this.#isProbePending) return !this.#supportsProbes;
+    if (this.#isProbePending) return !this.#hasResponded;
     this.#isProbePending = true;
     this.#worker.postMessage({ type: 'ping' } satisfies LivenessProbe);
     return true;
@@ -68,7 +66,7 @@ export class SupervisedThread {
 
   onProbeResponse(): void {
     this.#isProbePending = false;
-    this.#supportsProbes = true;
+    this.#hasResponded = true;
   }
 
   #crashed(failure: unknown, livedMs: number): void {

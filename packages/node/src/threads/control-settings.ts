@@ -5,7 +5,7 @@ import { VERSION } from '../version.ts';
 import type { ThreadSettings } from './control-thread-data.ts';
 
 export function toControlSettings(settings: ThreadSettings): ControlSettings {
-  const { tls, apiTls, witness = false, publicAddresses = [], forgetAfterMs = 0, snapshotEvery = null } = settings;
+  const { tls, apiTls, witness, publicAddresses, forgetAfterMs, snapshotEvery } = settings;
   return {
     nodeId: settings.nodeId,
     clusterName: settings.clusterName,
@@ -14,10 +14,10 @@ export function toControlSettings(settings: ThreadSettings): ControlSettings {
     apiAdvertise: settings.apiAdvertise,
     bindAddress: settings.bindAddress,
     portOffset: settings.portOffset,
-    publishedPorts: settings.publishedPorts ?? [],
+    publishedPorts: settings.publishedPorts,
     // DNS must never send clients to a witness.
     publicAddresses: witness ? [] : publicAddresses,
-    zone: settings.zone ?? null,
+    zone: settings.zone,
     raftListen: settings.raftListen,
     raftAdvertise: settings.raftAdvertise,
     peers: settings.peers,
@@ -27,26 +27,25 @@ export function toControlSettings(settings: ThreadSettings): ControlSettings {
     raftTls: tls === null ? null : { caPem: tls.ca, certPem: tls.cert, keyPem: tls.key },
     apiTls: apiTls === null ? null : { certPem: apiTls.cert, keyPem: apiTls.key },
     apiTlsCa: settings.apiTlsCa,
-    authority: settings.authority ?? null,
+    authority: settings.authority,
     tlsFromSecret: settings.tlsFromSecret ?? false,
-    initialJoinToken: settings.initialJoinToken ?? null,
+    initialJoinToken: settings.initialJoinToken,
     keys: settings.keys,
     clusterSecret: settings.clusterSecret ?? '',
     sources: settings.credentialSources,
     removed: settings.removedCredentials,
     reloadError: settings.reloadError ?? null,
     seedConfig: settings.initialConfig,
-    fileRoots: settings.fileRoots ?? [],
-    socketDirs: settings.socketDirs ?? [],
-    acmeDnsHook: settings.acmeDnsHook ?? null,
-    backups: settings.backups ?? null,
-    pluginDir: settings.pluginDir ?? null,
-    dockerSocket: settings.dockerSocket ?? null,
-    dockerAddress: settings.dockerAddress ?? null,
+    fileRoots: settings.fileRoots,
+    socketDirs: settings.socketDirs,
+    acmeDnsHook: settings.acmeDnsHook,
+    backups: settings.backups,
+    pluginDir: settings.pluginDir,
+    dockerSocket: settings.dockerSocket,
+    dockerAddress: settings.dockerAddress,
     witness,
     version: VERSION,
-    // After an upgrade in place, the settings come from a main thread that may not know this one.
-    holdUpgrade: settings.holdUpgrade ?? process.env['FLOTILLA_HOLD_UPGRADE'] ?? null,
+    holdUpgrade: settings.holdUpgrade,
     // The default applies only to an external store.
     forgetAfterMs: settings.store || settings.isForgetAfterSet ? forgetAfterMs : 0,
     snapshotEvery,

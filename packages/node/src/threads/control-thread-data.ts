@@ -4,39 +4,16 @@ import type { SettingsOnDisk } from '@flotilla/controlplane';
 import type { SharedMemory, SupervisorToControl } from '@flotilla/shared';
 import type { NodeSettings } from '../settings/index.ts';
 
-/** The settings of the first release. Never add to this list. */
-type ReleasedKey =
-  | 'nodeId'
-  | 'clusterName'
-  | 'dataDir'
-  | 'apiListen'
-  | 'apiAdvertise'
-  | 'raftListen'
-  | 'raftAdvertise'
-  | 'peers'
-  | 'join'
-  | 'bindAddress'
-  | 'portOffset'
-  | 'apiTokens'
-  | 'joinToken'
-  | 'tls'
-  | 'apiTls'
-  | 'apiTlsCa'
-  | 'keys'
-  | 'clusterSecret'
-  | 'logLevel'
-  | 'initialConfig';
+/** The settings that the previous release lacks. After an upgrade in place, the supervisor still runs its code. */
+type NewKey = 'otlpHeaders' | 'tlsFromSecret';
 
-/**
- * Later settings are optional: after an in-place upgrade, the supervisor still runs old code that does not know them.
- */
-export type ThreadSettings = Pick<NodeSettings, ReleasedKey> & Partial<NodeSettings>;
+export type ThreadSettings = Omit<NodeSettings, NewKey> & Partial<Pick<NodeSettings, NewKey>>;
 
 export interface ControlThreadData {
   readonly settings: ThreadSettings;
   readonly memory: SharedMemory;
-  /** Where the thread records the sockets of its health checks. Released supervisors omit this. */
-  readonly resources?: SharedArrayBuffer;
+  /** Where the thread records the sockets of its health checks. */
+  readonly resources: SharedArrayBuffer;
   readonly proxyPorts: readonly { readonly threadId: number; readonly port: MessagePort }[];
 }
 

@@ -4,14 +4,14 @@
  * An error that would recur after a restart exits the process with a specific code. Any other error is thrown, and the
  * supervisor handles the crash.
  */
-import { type MessagePort, parentPort, workerData } from 'node:worker_threads';
+import { parentPort, workerData } from 'node:worker_threads';
 import { dockerProvider, type SettingsOnDisk, startControl } from '@flotilla/controlplane';
 import { dashboardFiles } from '@flotilla/dashboard';
 import { explain, hostRoutes } from '@flotilla/dataplane/table';
 import { kubernetesProvider } from '@flotilla/kubernetes';
 import { threadResources } from '@flotilla/native';
-import { allocateClientCounts, errorText, FlotillaError, nodejsFlaw } from '@flotilla/shared';
-import type { ControlToProxy, ControlToSupervisor } from '@flotilla/shared';
+import { errorText, FlotillaError, nodejsFlaw } from '@flotilla/shared';
+import type { ControlToSupervisor } from '@flotilla/shared';
 import { createLogger } from '@flotilla/shared/runtime';
 import { NICENESS, setThreadNiceness } from '@flotilla/shared/thread-priority';
 import { checkSteering, kernelChoice, startSteering } from '@flotilla/steering';
@@ -44,28 +44,12 @@ function onWorkload(workload: keyof typeof NICENESS_FOR): void {
 const settingsReads = new Map<number, (inspection: Inspection) => void>();
 let lastReadId = 0;
 async function readSettings({ reload }: { readonly reload: boolean }): Promise<SettingsOnDisk> {
-  // After an upgrade in place, the supervisor runs released code, which would not respond.
-  if (settings.credentialSources === undefined)
-    throw new FlotillaError(
-      'CONFLICT',
-      'its process was started by an older version; restart it (systemctl restart flotilla)',
-    );
   const id = ++lastReadId;
   send({ type: 'read-settings', id, reload });
   const { settings: stored, ...rest } = await new Promise<Inspection>((resolve) => void settingsReads.set(id, resolve));
   settingsReads.delete(id);
   return { ...rest, credentials: stored && toControlSettings(stored) };
 }
-
-/** After an upgrade in place, the supervisor may be too old to provide this memory. */
-const clientCounts =
-  memory.clientCounts === undefined
-    ? allocateClientCounts(memory.connections.byteLength / Int32Array.BYTES_PER_ELEMENT)
-    : null;
-function provideClientCounts(port: MessagePort): void {
-  if (clientCounts !== null) port.postMessage({ type: 'client-counts', memory: clientCounts } satisfies ControlToProxy);
-}
-for (const { port } of proxyPorts) provideClientCounts(port);
 
 try {
   // An upgrade in place loads this code into a running process, which has not passed the same check of the command.
@@ -84,11 +68,11 @@ try {
       explain,
       hostRoutes,
       kernelChoice,
-      providers: [kubernetesProvider(settings.kubernetes ?? null), dockerProvider],
+      providers: [kubernetesProvider(settings.kubernetes), dockerProvider],
       pages: dashboardFiles(),
       checkSteering: checkSteering(settings),
       steering: (onMessage) =>
-        startSteering({ hook: settings.addressHook ?? null, geoipFile: settings.geoipFile ?? null, log }, onMessage),
+        startSteering({ hook: settings.addressHook, geoipFile: settings.geoipFile, log }, onMessage),
       ...(externalLog === null ? {} : { openLog: externalLog.open }),
     },
     log,
@@ -97,7 +81,6 @@ try {
   supervisor.on('message', (message: ToControlThread) => {
     switch (message.type) {
       case 'proxy-port':
-        provideClientCounts(message.port);
         return control.addProxyPort(message.threadId, message.port);
       case 'renew':
         if (message.settings.store) externalLog?.renew(message.settings.store);

@@ -12,7 +12,6 @@ import { getEnvironmentData, setEnvironmentData, type Worker } from 'node:worker
 import { releaseFreeMemory } from '@flotilla/native';
 import { LOADING_MAX_MS } from '../limits.ts';
 
-/** A shared cell instead of a message, which an older supervisor would not know after an in-place upgrade. */
 const LOADED_CELL = 'flotilla-loaded';
 const DEFAULT_GROWTH_FACTOR = 2;
 /** After loading, a thread still compiles schemas and reads its state, which leaves more free memory behind. */

@@ -32,7 +32,7 @@ const summaryFields = {
   name: string(),
   hosts: array(object(hostFields)),
   pools: strings(),
-  routedPools: optional(strings('The pools to which its routes send requests, also those that it does not own.')),
+  routedPools: strings('The pools to which its routes send requests, also those that it does not own.'),
   certificates: strings(),
   listener: nullable(string(), 'The listener that the app has to itself.'),
   backends: object({ up: integer('Enabled, and not found down.'), total: integer() }),
@@ -58,9 +58,7 @@ const AppDetailSchema = object({
 const AppOutcomeSchema = object({
   name: string(),
   change: oneOf(['created', 'changed', 'unchanged', 'deleted']),
-  hosts: array(
-    object({ ...hostFields, certificates: optional(strings('The certificates that the file gives the host.')) }),
-  ),
+  hosts: array(object({ ...hostFields, certificates: strings('The certificates that the file gives the host.') })),
   edits: array(
     ChangeSchema,
     'The edits that applying the file alone undoes, so a write needs `edits`. `before` is the applied value, and `after` the current one.',

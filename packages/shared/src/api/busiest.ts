@@ -1,6 +1,6 @@
 /** The response that lists the busiest clients, and the busiest, slowest and most failing paths. */
 import type { Static } from 'typebox';
-import { array, boolean, integer, nullable, number, object, optional, string } from './fields.ts';
+import { array, boolean, integer, nullable, number, object, string } from './fields.ts';
 import { peerResults } from './traffic.ts';
 
 const requestFields = {
@@ -48,9 +48,7 @@ export const BusiestSchema = object(
     slowestPaths: array(PathSchema, 'By `meanMs`. Half of them are chosen by `slowCount`.'),
     failingPaths: array(PathSchema, 'By `failuresPerSecond`. Half of them are chosen by `failedCount`.'),
     blocked: array(string(), 'Those of `clients` that a block now refuses.'),
-    gateways: optional(
-      array(string(), 'Those of `clients` behind which Docker hides the real clients. Absent before version 0.8.0.'),
-    ),
+    gateways: array(string(), 'Those of `clients` behind which Docker hides the real clients.'),
     nodes: peerResults,
   },
   'The sum over all nodes that responded.',

@@ -55,7 +55,7 @@ export const StatusSchema = object({
     incarnation: string('Identifies the data directory.'),
     version: string(),
     startedAt: string('ISO 8601.'),
-    portOffset: optional(integer('Added to the port of each listener. Absent before version 0.5.0.')),
+    portOffset: integer('Added to the port of each listener.'),
     publishedPorts: optional(array(PublishedPortSchema, 'If there are any, clients can reach only these ports.')),
   }),
   clusterName: string(),

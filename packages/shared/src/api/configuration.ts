@@ -156,8 +156,8 @@ export const RevisionDetailSchema = object(
 export const ResealSchema = object({
   keyId: nullable(string(), 'The newest encryption key, or null if there is none.'),
   resealed: strings('Certificates whose private key was encrypted again.'),
-  resealedSecrets: optional(strings('Secrets that were encrypted again. Absent before version 0.3.0.')),
-  resealedAcmeKeys: optional(integer('Keys of ACME that were encrypted again. Absent before version 0.3.0.')),
+  resealedSecrets: strings('Secrets that were encrypted again.'),
+  resealedAcmeKeys: integer('Keys of ACME that were encrypted again.'),
   revision: integer(),
 });
 

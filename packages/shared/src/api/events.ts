@@ -40,7 +40,7 @@ export const ClusterEventSchema = object({
   previousRevision: nullable(integer()),
 });
 
-const timeMs = optional(logTime('Time of the change; absent up to version 0.5.0.'));
+const timeMs = optional(logTime('Time of the change.'));
 const membershipChange = { added: strings(), removed: strings() };
 
 /** The `data` of each server-sent event, by its `event` name. */

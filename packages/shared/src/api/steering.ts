@@ -94,11 +94,11 @@ export const FlowStateSchema = Type.Union([
   object({
     fresh: string('Hash table of backends for new connections.'),
     former: string('Hash table of backends for connections from before the last changes.'),
-    wasBySource: Type.Optional(boolean("Whether `former` is indexed by a hash of the client's address alone.")),
+    wasBySource: boolean("Whether `former` is indexed by a hash of the client's address alone."),
     unchangedMs: number('Age of `fresh`.'),
     followedMs: number('How long the service has been tracked.'),
     flows: string('Connections whose backend is in neither table.'),
-    destinations: Type.Optional(string('A hash of the virtual address of each of those connections.')),
+    destinations: string('A hash of the virtual address of each of those connections.'),
   }),
   oneOf(['none', 'silent']),
 ]);

@@ -50,7 +50,7 @@ const AccessRecordSchema = object(
     requestId: string(),
     status: integer(),
     reason: string('The value of `X-Flotilla-Error`; empty if the proxy saw no error.'),
-    outcome: optional(string('How it ended, such as `response-cut`. Nodes of older versions omit it.')),
+    outcome: string('How it ended, such as `response-cut`.'),
     retried: optional(boolean('True for a failed attempt that was followed by another.')),
     serverName: optional(string('For TCP and TLS: the server name that the client requested.')),
     method: optional(string()),

@@ -14,8 +14,6 @@ export interface ExpandOptions {
   readonly redirectPort?: number;
   /** If true, routes and limits get no names, and keep those that they have. Scripts find such routes by their host. */
   readonly keepsNames?: boolean;
-  /** False if a member is too old for `health.headers`. */
-  readonly hasCheckHeaders?: boolean;
 }
 
 const READY_STATUSES = [200, 204];
@@ -43,7 +41,7 @@ export function expandApp(app: App, placement: Placement, options: ExpandOptions
     hosts: app.hosts,
     listeners: [...listeners.values()],
     ownListener: placement.ownListener,
-    pools: [...(main === null ? [] : [main]), ...(app.pools ?? [])].map((pool) => withDefaults(pool, sites, options)),
+    pools: [...(main === null ? [] : [main]), ...(app.pools ?? [])].map((pool) => withDefaults(pool, sites)),
     certificates: [...(app.certificates ?? []), ...placement.ordered],
   };
 }
@@ -120,7 +118,7 @@ function redirectOf({ host, routes }: Site, https: ListenerRef, { redirectPort =
 }
 
 /** Makes the health check and the TLS handshake look like the requests of the site, where the app does not set them. */
-function withDefaults(pool: Pool, sites: readonly Site[], { hasCheckHeaders = true }: ExpandOptions): Pool {
+function withDefaults(pool: Pool, sites: readonly Site[]): Pool {
   const forwards = ({ pool: name, split = [] }: Route): boolean =>
     name === pool.name || split.some((share) => share.pool === pool.name);
   const users = sites.filter(({ routes }) => routes.some(forwards));
@@ -140,7 +138,7 @@ function withDefaults(pool: Pool, sites: readonly Site[], { hasCheckHeaders = tr
   const given = new Set(Object.keys(health.headers ?? {}).map((header) => header.toLowerCase()));
   const added = Object.entries(forwarded).filter(([header]) => !given.has(header.toLowerCase()));
   const headers = { ...Object.fromEntries(added), ...health.headers };
-  return { ...checked, health: { ...checked.health, host, ...(hasCheckHeaders && { headers }) } };
+  return { ...checked, health: { ...checked.health, host, headers } };
 }
 
 const schemeOf = ({ https }: Site): string => (https === null ? 'http' : 'https');

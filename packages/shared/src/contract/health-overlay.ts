@@ -13,7 +13,7 @@ export interface HealthOverlay {
     readonly isBusy?: true;
     readonly joining?: 'starting' | 'resuming' | 'unproven';
   })[];
-  /** The backends that it uses although they are down or ejected. Versions up to 0.4.0 neither send nor read this. */
+  /** The backends that it uses although they are down or ejected. */
   readonly up?: readonly BackendKey[];
 }
 

@@ -65,12 +65,12 @@ export interface KernelCount {
 /**
  * A node's flow state for one service, sent to a node that did not see the connections start. Numbers are packed as
  * base64. The tables are indexed by hash bucket. `followedMs` includes the time on the node that the sender synced
- * from. Nodes up to version 0.4.0 neither send nor read `destinations`.
+ * from.
  */
 export type FlowTable = Exclude<FlowState, string>;
 
 /**
- * Result of a flow table sync. `none`: the peer does not serve the listener, or its version cannot sync. `silent`: the
+ * Result of a flow table sync. `none`: the peer does not serve the listener. `silent`: the
  * peer did not respond, and may do so later.
  */
 export type FlowSyncResult = FlowState;

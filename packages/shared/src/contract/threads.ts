@@ -57,16 +57,19 @@ export interface SharedMemory {
    * Each proxy thread's contribution to `inFlight`: one row of BACKEND_SLOTS_MAX Int32 values, written only by that
    * thread. When a thread dies, the supervisor subtracts its row from `inFlight` and clears the row.
    */
-  readonly inFlightByThread?: SharedArrayBuffer;
+  readonly inFlightByThread: SharedArrayBuffer;
   /** Int32 per proxy thread: open client connections. */
   readonly connections: SharedArrayBuffer;
-  /** What each client has open: see `ClientCounts`. The supervisors of older versions do not provide it. */
-  readonly clientCounts?: SharedArrayBuffer;
+  /** What each client has open: see `ClientCounts`. */
+  readonly clientCounts: SharedArrayBuffer;
   /** One row of UDP_SOCKET_SLOTS_COUNT bytes per proxy thread, which count its UDP sockets that have sessions. */
-  readonly udpSockets?: SharedArrayBuffer;
-  /** The state of cluster-wide limits: see `openQuotas`. The supervisors of older versions do not provide it. */
+  readonly udpSockets: SharedArrayBuffer;
+  /** The state of cluster-wide limits: see `openQuotas`. Without it, the control thread provides that memory. */
   readonly quotas?: SharedArrayBuffer;
 }
+
+/** The part that the control thread uses. */
+export type ControlMemory = Pick<SharedMemory, 'inFlight' | 'connections' | 'quotas'>;
 
 export const UDP_SOCKET_SLOTS_COUNT = 1_048_576;
 export const BUFFER_DISK_DEFAULT_BYTES = 1_073_741_824;
@@ -98,14 +101,11 @@ export interface ProxyThreadData {
   readonly fileRoots?: readonly string[];
   readonly socketDirs?: readonly string[];
   readonly buffers?: BufferSettings;
-  /** The supervisor releases the `resources` that the thread leaves. Released versions do not, and omit this. */
+  /** The supervisor releases the `resources` that the thread leaves. */
   readonly io?: { readonly wanted: ProxyIo; readonly resources: SharedArrayBuffer };
 }
 
-/**
- * A liveness probe from the supervisor, to which a thread responds with `alive`. It is sent only if a service manager
- * watches the node. After an in-place restart, the thread may run an older version that does not respond.
- */
+/** A liveness probe, to which a thread responds with `alive`. It is sent only if a service manager watches the node. */
 export interface LivenessProbe {
   readonly type: 'ping';
 }
@@ -161,7 +161,7 @@ export type ControlToProxy =
   /** Replaces the node's pin table. Null if there are no pins yet. */
   | { readonly type: 'pins'; readonly memory: SharedArrayBuffer | null }
   | { readonly type: 'pending-pins'; readonly view: PendingPinsView }
-  /** Takes the role of `SharedMemory.quotas` if the supervisor is too old to provide it. */
+  /** Takes the role of `SharedMemory.quotas` if that is missing or has the layout of the previous release. */
   | { readonly type: 'quotas'; readonly memory: SharedArrayBuffer }
   /** Replaces the memory of the `LoadTable`. */
   | { readonly type: 'load'; readonly memory: SharedArrayBuffer }
@@ -173,8 +173,6 @@ export type ControlToProxy =
   | { readonly type: 'diversion'; readonly isEnabled: boolean }
   /** These virtual addresses have moved to another node. HTTP connections to them end after their next response. */
   | { readonly type: 'moved'; readonly ips: readonly string[] }
-  /** Takes the role of `SharedMemory.clientCounts` if the supervisor is too old to provide it. */
-  | { readonly type: 'client-counts'; readonly memory: SharedArrayBuffer }
   /** Replaces the memory of the response cache. It must be new, or have come with an earlier message. Null frees it. */
   | { readonly type: 'cache'; readonly memory: SharedArrayBuffer | null }
   | { readonly type: 'memory-reports'; readonly reports: MemoryReports }
@@ -277,11 +275,9 @@ export type ProxyToSupervisor =
   | { readonly type: 'alive' }
   /** Complete lines, each terminated by a newline. */
   | { readonly type: 'access-log'; readonly text: string }
-  /** Like `access-log`, for the access log file. An older supervisor has none, and writes them to standard output. */
+  /** Like `access-log`, for the access log file. */
   | { readonly type: 'combined-log'; readonly text: string }
-  /**
-   * OTLP JSON spans, each followed by a comma. Sent only if `spans` is set, because an older supervisor would log them.
-   */
+  /** OTLP JSON spans, each followed by a comma. Sent only if `spans` is set. */
   | { readonly type: 'spans'; readonly text: string };
 
 /** The node status reported to a service manager. */

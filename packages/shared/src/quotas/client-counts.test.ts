@@ -5,9 +5,9 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { allocateClientCounts, clearClientCounts, ClientCounts } from './client-counts.ts';
 
-it('admits exactly up to the limit while limits change, threads crash and the memory is replaced', () => {
+it('admits exactly up to the limit while limits change and threads crash', () => {
   const step = fc.record({
-    action: fc.constantFrom(...(['enter', 'enter', 'enter', 'add', 'leave', 'leave', 'crash', 'move'] as const)),
+    action: fc.constantFrom(...(['enter', 'enter', 'enter', 'add', 'leave', 'leave', 'crash'] as const)),
     id: fc.nat(2),
     key: fc.constantFrom('a', 'b', 'c'),
     limit: fc.integer({ min: 1, max: 4 }),
@@ -15,7 +15,7 @@ it('admits exactly up to the limit while limits change, threads crash and the me
   let refusedForOthers = 0;
   fc.assert(
     fc.property(fc.array(step, { minLength: 100, maxLength: 200 }), (steps) => {
-      let memory = allocateClientCounts(3, 1);
+      const memory = allocateClientCounts(3, 1);
       const start = (id: number) => ({ counts: new ClientCounts(id, memory), held: [] as string[] });
       const threads = [0, 1, 2].map(start);
       for (const { action, id, key, limit } of steps) {
@@ -24,9 +24,6 @@ it('admits exactly up to the limit while limits change, threads crash and the me
         else if (action === 'crash') {
           clearClientCounts(memory, id);
           threads[id] = start(id);
-        } else if (action === 'move') {
-          memory = allocateClientCounts(3, limit);
-          for (const thread of threads) thread.counts.moveTo(memory);
         } else if (action === 'add') {
           counts.add(key);
           held.push(key);

@@ -16,7 +16,7 @@ const HEADER = { setsCount: 0, seed: 1 } as const;
 const NO_CELL = -1;
 
 /**
- * After an upgrade in place, the memory comes from an older supervisor, so another layout needs another field in
+ * After an upgrade in place, the memory comes from the previous release's supervisor, so another layout needs another field in
  * `SharedMemory`.
  */
 export function allocateClientCounts(threadCount: number, setsCount = SETS_COUNT): SharedArrayBuffer {
@@ -57,21 +57,10 @@ export class ClientCounts {
   #others: readonly Int32Array[] = [];
   #seed = 0;
 
-  /** Without `memory`, the thread sees only its own counts until {@link moveTo} is called. */
+  /** Without `memory`, the thread sees only its own counts. */
   constructor(threadId: number, memory?: SharedArrayBuffer) {
     this.#threadId = threadId;
     if (memory !== undefined) this.#open(memory);
-  }
-
-  /** Continues in other memory, where this thread's counts replace those of a crashed predecessor. */
-  moveTo(memory: SharedArrayBuffer): void {
-    this.#open(memory);
-    this.#own.fill(0);
-    for (const [key, { count }] of this.#entries) {
-      const entry = this.#newEntry(key);
-      this.#entries.set(key, entry);
-      this.#add(entry, count);
-    }
   }
 
   /** Counts one more for `key`, unless that would exceed the limit. If true, call {@link leave} later. */

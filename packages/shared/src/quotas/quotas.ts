@@ -20,7 +20,7 @@ export function allocateQuotas(keysCount = RATE_KEYS_COUNT): SharedArrayBuffer {
 }
 
 /**
- * Whether this version can use the memory. After an in-place upgrade it comes from the supervisor of an older version,
+ * Whether this version can use the memory. After an in-place upgrade it comes from the supervisor of the previous release,
  * so a change of the layout must also change the size.
  */
 export function isQuotaMemory(memory: SharedArrayBuffer | undefined): memory is SharedArrayBuffer {

@@ -41,12 +41,12 @@ const SCENARIO = `
       console.log(label, ...counters.of([service]).flatMap(({ backend, bytes }) => (bytes > 0 ? [backend] : [])));
     };
     const save = async () =>
-      encodeFlowTable({ fresh: all(3), previous: all(3), unchangedMs: 0, followedMs: 0 }, await listFlows(map));
+      encodeFlowTable({ fresh: all(3), previous: all(3), wasBySource: false, unchangedMs: 0, followedMs: 0 }, await listFlows(map));
     const restart = (table) => (load(rules(3), null), putFlows(map, decodeFlowTable(table).flows, new Map()));
 
     load(rules(1), null);
     await send('first', [8, SYN]);
-    const { destinations, ...withoutDestinations } = await save();
+    const wildcard = { ...(await save()), destinations: Buffer.alloc(4).toString('base64') };
     load(rules(2), rules(1));
     await send('second', [9, SYN], [9, ACK]);
     await send('first', [8, ACK]);
@@ -57,7 +57,7 @@ const SCENARIO = `
     await putFlows(map, new Map([...flows].map(([key, { slot }]) => [key, { slot, life: 2_000 }])), flows);
     await send('half-closed', [9, ACK]);
     console.log('renewed', [...(await listFlows(map)).values()].filter(({ life }) => life > 2_100).length);
-    await restart(withoutDestinations);
+    await restart(wildcard);
     await restart(await save());
     await send('upgraded first', [8, ACK]);
     await send('third', [9, SYN], [9, ACK]);

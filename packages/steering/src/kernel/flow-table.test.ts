@@ -21,11 +21,14 @@ const both = new Map([
   [SECOND, older],
 ]);
 
-it('encodes flows so that a peer without destinations keeps the most recent one of a client port', () => {
+it('decodes the flows that it has encoded, and rejects a table without their destinations', () => {
   const table = new Int32Array(BUCKETS_COUNT);
-  const encoded = encodeFlowTable({ fresh: table, previous: table, unchangedMs: 0, followedMs: 0 }, both);
+  const encoded = encodeFlowTable(
+    { fresh: table, previous: table, wasBySource: false, unchangedMs: 0, followedMs: 0 },
+    both,
+  );
   expect(decodeFlowTable(encoded)?.flows).toEqual(both);
-  expect(decodeFlowTable({ ...encoded, destinations: undefined })?.flows).toEqual(new Map([[WILDCARD, fresh]]));
+  expect(decodeFlowTable({ ...encoded, destinations: undefined })).toBeNull();
   expect(decodeFlowTable({ ...encoded, destinations: 'AAAA' })).toBeNull();
 });
 

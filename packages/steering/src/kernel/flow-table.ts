@@ -11,8 +11,8 @@ import { SYNCS_PER_IDLE_COUNT, BUCKETS_COUNT, FLOWS_MAX_COUNT } from './limits.t
 export interface History {
   readonly fresh: Int32Array;
   readonly previous: Int32Array;
-  /** The hash of `previous`. Nodes up to version 0.4.0 do not report it. */
-  readonly wasBySource?: boolean;
+  /** The hash of `previous`. */
+  readonly wasBySource: boolean;
   readonly unchangedMs: number;
   readonly followedMs: number;
 }
@@ -29,11 +29,6 @@ export type Flows = ReadonlyMap<bigint, Flow>;
 
 /** The value of `life` that equals a full idle timeout. */
 export const LIFE_PARTS = 0xffff;
-/**
- * The destination of a wildcard entry, which applies to the client's connections that have no entry of their own. Such
- * entries come from nodes up to version 0.4.0, which do not record the virtual address.
- */
-const ANY_DESTINATION = 0;
 const DESTINATION_BYTES = 4;
 const FLOW_BYTES = 10;
 /** A bucket needs four bytes, because slots use all 16-bit values and -1 means no backend. */
@@ -48,6 +43,7 @@ export function parseFlowKey(key: bigint): Readonly<Record<'address' | 'port' | 
   return { address: Number((key >> 16n) & 0xffff_ffffn), port: Number(key & 0xffffn), destination: Number(key >> 48n) };
 }
 
+/** An entry with the destination 0 applies to the client's connections that have no entry of their own. */
 function wildcardOf(key: bigint): bigint {
   return BigInt.asUintN(48, key);
 }
@@ -79,8 +75,7 @@ export function encodeFlowTable({ fresh, previous, ...rest }: History, flows: Fl
   const bytes = Buffer.alloc(flows.size * FLOW_BYTES);
   const destinations = Buffer.alloc(flows.size * DESTINATION_BYTES);
   let at = 0;
-  // A node that ignores the destinations keeps the last entry of each client port, which should be the most recent.
-  for (const [key, { slot, life }] of [...flows].toSorted(([, a], [, b]) => a.life - b.life)) {
+  for (const [key, { slot, life }] of flows) {
     const { address, port, destination } = parseFlowKey(key);
     destinations.writeUInt32BE(destination, (at / FLOW_BYTES) * DESTINATION_BYTES);
     bytes.writeUInt32BE(address, at);
@@ -105,19 +100,18 @@ export function decodeFlowTable(value: unknown): { readonly history: History; re
   const previous = readTable(fields.former);
   const flows = readFlows(fields.flows, fields.destinations);
   if (fresh === null || previous === null || flows === null || !isAge(unchangedMs) || !isAge(followedMs)) return null;
-  const hash = typeof wasBySource === 'boolean' ? { wasBySource } : {};
-  return { history: { fresh, previous, unchangedMs, followedMs, ...hash }, flows };
+  if (typeof wasBySource !== 'boolean') return null;
+  return { history: { fresh, previous, unchangedMs, followedMs, wasBySource }, flows };
 }
 
 function readFlows(value: unknown, packedDestinations: unknown): Flows | null {
   const bytes = readBytes(value);
   if (bytes === null || bytes.length % FLOW_BYTES !== 0 || bytes.length > FLOWS_MAX_COUNT * FLOW_BYTES) return null;
   const destinations = readBytes(packedDestinations);
-  if (packedDestinations !== undefined && destinations?.length !== (bytes.length / FLOW_BYTES) * DESTINATION_BYTES)
-    return null;
+  if (destinations?.length !== (bytes.length / FLOW_BYTES) * DESTINATION_BYTES) return null;
   const flows = new Map<bigint, Flow>();
   for (let at = 0; at < bytes.length; at += FLOW_BYTES) {
-    const destination = destinations?.readUInt32BE((at / FLOW_BYTES) * DESTINATION_BYTES) ?? ANY_DESTINATION;
+    const destination = destinations.readUInt32BE((at / FLOW_BYTES) * DESTINATION_BYTES);
     const key = flowKey(bytes.readUInt32BE(at), bytes.readUInt16BE(at + 4), destination);
     flows.set(key, { slot: bytes.readUInt16BE(at + 6), life: bytes.readUInt16BE(at + 8) });
   }

@@ -95,7 +95,7 @@ export function isRefusing({ service, buckets }: ServedService): boolean {
 
 /**
  * Returns the statements for a packet's flow table entry. The last part of its key is a hash of the virtual address,
- * which is never 0, or else 0 for `ANY_DESTINATION`. That is also written as a hash, because nft 1.0.6 allows no
+ * which is never 0, or else 0 for a wildcard entry. That is also written as a hash, because nft 1.0.6 allows no
  * constant in a key. Nodes exchange the keys, so the hashes must never change.
  */
 function flowStatements(

@@ -67,10 +67,7 @@ export class Transition {
   }
 
   /** Adopts a peer's history if it goes back further than this node's. Returns true if the previous table changed. */
-  adopt(
-    { fresh, previous, wasBySource = this.#wasBySource, unchangedMs, followedMs }: History,
-    nowMs: number,
-  ): boolean {
+  adopt({ fresh, previous, wasBySource, unchangedMs, followedMs }: History, nowMs: number): boolean {
     if (followedMs <= nowMs - this.#startedMs) return false;
     this.#startedMs = nowMs - followedMs;
     const hasChanged = !isSameTable(previous, this.#previous) || wasBySource !== this.#wasBySource;

@@ -139,7 +139,7 @@ async function needsNoMerge(
   const query = { keep, base, input, force: options.force };
   const alone = await client
     .dryRun('PUT /v1/config', { query, yaml: JSON.stringify(own) })
-    .catch(nullOn('INVALID_CONFIG', 'CONFLICT', 'BAD_REQUEST'));
+    .catch(nullOn('INVALID_CONFIG', 'CONFLICT'));
   return alone !== null && isSame(alone.diff.changes, changes);
 }
 
@@ -175,7 +175,7 @@ async function printConcurrentChanges({ others, since }: Proposal, print: (text:
 /** The next version of a file can be merged only if the cluster can recognize it. */
 function remarkIfOutOfDate({ fileBase, source: { path } }: Proposal): void {
   // A file without a revision comment was not saved from the cluster, so `get config` must not replace it.
-  if (fileBase === null || (fileBase.identity?.commit ?? fileBase.identity?.path) !== undefined) return;
+  if (fileBase === null || (fileBase.identity.commit ?? fileBase.identity.path) !== undefined) return;
   if (path === '-')
     remark(`The input is now out of date. Before you edit it again, save it with: ${FLOTILLA} get config`);
   else remark(`${path} is now out of date. Before you edit it again, run: ${FLOTILLA} get config > ${path}`);
@@ -205,8 +205,6 @@ async function advanceBase(
   });
   if (fileBase === null) return;
   if (guard === undefined && equal !== null) renewComment(source, fileBase, equal, isRecorded);
-  if (guard === 'undecided' && !isRecorded && fileBase.identity === null && source.path !== '-')
-    remark(`If the change stays, run this before you edit the file again: ${FLOTILLA} get config > ${source.path}`);
 }
 
 /** Compares without merging or keeping values. Returns null if the file needs a key or secret that is gone. */

@@ -1,7 +1,7 @@
 /** Builds the request that replaces the configuration with a whole-cluster file, previews it and sends it. */
 import type { DryRunResponse } from '@flotilla/shared';
 import type { ApplyOptions } from '../../apps/index.ts';
-import { type ApiClient, ApiError, joinQueries } from '../../client/index.ts';
+import { type ApiClient, joinQueries } from '../../client/index.ts';
 import {
   type Comparison,
   type ConfigFiles,
@@ -71,7 +71,7 @@ export function keepQuery({ decision, others, base, hasApps }: Proposal, isExact
  * Returns how the cluster is to store the file, or null if it is not stored. A file without a revision is stored only if it
  * adopts a value that an operator has set. Otherwise, its revert would look like a file from before that change.
  */
-export const identityOf = ({ fileBase }: Proposal, { adopted = [] }: DryRunResponse): FileBase['identity'] =>
+export const identityOf = ({ fileBase }: Proposal, { adopted = [] }: DryRunResponse): FileBase['identity'] | null =>
   fileBase?.identity ?? (adopted.length > 0 ? { saved: NO_ORIGIN } : null);
 
 /**
@@ -92,7 +92,7 @@ export async function write(client: ApiClient, proposal: Proposal, query: string
 
 export interface DryRunResult {
   readonly body: DryRunResponse;
-  /** The query parameters that the server accepted. */
+  /** The query parameters with which to apply the previewed changes. */
   readonly query: string;
 }
 
@@ -104,21 +104,11 @@ export async function dryRun(
   { changeApps }: GuardOptions = {},
 ): Promise<DryRunResult> {
   const { source, merge, yaml } = proposal;
-  try {
-    const previewing = client.dryRun('PUT /v1/config', {
-      query: joinQueries(query, { input: proposal.input, changeApps }),
-      yaml,
-    });
-    return { body: await source.withLocations(previewing, merge), query };
-  } catch (error) {
-    const isTooOld =
-      error instanceof ApiError &&
-      error.code === 'BAD_REQUEST' &&
-      /\bkeep\b/.test(JSON.stringify([error.message, error.details]));
-    if (!isTooOld || !query.includes('keep=') || proposal.hasApps) throw error;
-    remark('This node runs an older version, which also replaces renewed certificates and backend states.');
-    return dryRun(client, proposal, query.replace(/&?keep=.*/, ''));
-  }
+  const previewing = client.dryRun('PUT /v1/config', {
+    query: joinQueries(query, { input: proposal.input, changeApps }),
+    yaml,
+  });
+  return { body: await source.withLocations(previewing, merge), query };
 }
 
 /** Apps always stay, so they are no difference between the file and the cluster. */

@@ -20,7 +20,6 @@ import {
 import { readOwned, revisionLine } from '../../document/index.ts';
 import { type GuardOptions, guardQuery, showWritten, whenDeleted, withGuardOptions } from '../../guards/index.ts';
 import { remark, remarkWarnings, renderValue, show } from '../../output/index.ts';
-import { reportHiddenRoute } from './hidden-route.ts';
 
 const WEIGHT_MAX = 1_000;
 /** The API's name syntax. Names are checked here because they become part of a URL path. */
@@ -207,7 +206,6 @@ export function routeCommand(): Command {
       const { body } = await client.call('PUT /v1/listeners/:listener/routes/:name', { params, query, yaml });
       remarkWarnings(body);
       await showWritten(context, body.changed ? `revision ${body.revision}` : 'no changes', body, guarding);
-      if (before === undefined) await reportHiddenRoute(client, { ...params, isNew: body.created });
     })
     .examples("route web/cart '{match: {pathPrefix: /cart}, pool: api}'");
 }

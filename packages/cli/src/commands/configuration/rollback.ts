@@ -102,11 +102,7 @@ async function plan(client: ApiClient, revision: number, options: Options): Prom
   const exact = known ?? (await dryRun(exactBody));
   if (options.exact === true) return { body: exactBody, preview: exact, left: '' };
   const body = { revision, keep: ['certificates', 'states', ...apps] };
-  const preview = await dryRun(body).catch(nullOn('BAD_REQUEST'));
-  if (preview === null) {
-    remark('This node runs an older version, which also restores certificates and drained backends.');
-    return { body: exactBody, preview: exact, left: '' };
-  }
+  const preview = await dryRun(body);
   const restored = new Set(preview.diff.changes.map(({ path }) => path));
   const changes = exact.diff.changes.filter(({ path }) => !restored.has(path));
   const { renderDiff } = await import('../../output/diff.ts');

@@ -3,7 +3,7 @@ import { type Command, Option } from 'commander';
 import { type ApiResponse, EXIT } from '@flotilla/shared';
 import { CliCommand } from '../../cli-command.ts';
 import { CliError } from '../../cli-error.ts';
-import { type CallOptions, explainOn } from '../../client/index.ts';
+import type { CallOptions } from '../../client/index.ts';
 import { apiCommand, apiContext, type ApiContext, duration, readWithLocalFallback } from '../../command-base/index.ts';
 import { FLOTILLA } from '../../invocation.ts';
 import { type Column, localTime, remark, renderList, show, showDone, warn } from '../../output/index.ts';
@@ -80,18 +80,13 @@ function expiryText({ expiresAt }: Token): string {
   return expiresAt <= Date.now() ? 'expired' : localTime(expiresAt);
 }
 
-const explainOldNode = explainOn(
-  404,
-  'this node runs a version that has tokens only in files; upgrade all nodes first',
-);
-
 async function create(name: string, options: CreateOptions, command: Command): Promise<void> {
   const { role, app: apps, host: hosts, backends, expires: ttlMs } = options;
   if (role === undefined && (apps === undefined || hosts === undefined))
     throw new CliError(EXIT.usage, 'say what the token may do: either --role, or --app and --host');
   const { client, format } = apiContext(command);
   const request = { body: { name, role, apps, hosts, backends, ttlMs } };
-  const { body } = await client.call('POST /v1/tokens', request).catch(explainOldNode);
+  const { body } = await client.call('POST /v1/tokens', request);
   showDone(format, body.token, body);
   remark(`Created the token ${name} (${accessText(body)}). It cannot be shown again; pass it in FLOTILLA_TOKEN.`);
   for (const warning of body.warnings) warn(warning);
@@ -99,7 +94,7 @@ async function create(name: string, options: CreateOptions, command: Command): P
 }
 
 async function list(context: ApiContext, options: { local?: boolean }): Promise<void> {
-  const read = (call: CallOptions) => context.client.call('GET /v1/tokens', call).catch(explainOldNode);
+  const read = (call: CallOptions) => context.client.call('GET /v1/tokens', call);
   const value = await readWithLocalFallback(read, '', options.local === true);
   show(renderList(context.format, { value, rows: value.items, columns: COLUMNS }));
   if (context.format !== 'table') return;
@@ -109,7 +104,7 @@ async function list(context: ApiContext, options: { local?: boolean }): Promise<
 }
 
 async function revoke({ client, format }: ApiContext, name: string): Promise<void> {
-  const { body } = await client.call('DELETE /v1/tokens/:name', { params: { name } }).catch(explainOldNode);
+  const { body } = await client.call('DELETE /v1/tokens/:name', { params: { name } });
   // After a typing error, the token that was meant still works, so this must not look like a success.
   if (!body.revoked)
     throw new CliError(

@@ -70,11 +70,10 @@ it.each([
 });
 
 it.each([
-  ['a holder', true, { holders: ['n1'] }, /^addresses +10.0.0.100\/24 on n1$(?![^]*repair)/m],
-  ['a holder that cannot serve', true, { holders: ['n2'], isUnserved: true }, /on no node$[^]*cannot connect: why$/m],
-  ['the last holder that an older node knew', false, { holders: ['n1'] }, /on an unknown node$[^]*may be unable/m],
-])('shows an address with %s in the status', async (_, quorum, placement, expected) => {
-  const status = { node: { id: 'n1' }, quorum, ready: true, leader: null, warnings: [], proxyThreads: [] };
+  ['a holder', { holders: ['n1'] }, /^addresses +10.0.0.100\/24 on n1$(?![^]*repair)/m],
+  ['a holder that cannot serve', { holders: ['n2'], isUnserved: true }, /on no node$[^]*cannot connect: why$/m],
+])('shows an address with %s in the status', async (_, placement, expected) => {
+  const status = { node: { id: 'n1' }, quorum: true, ready: true, leader: null, warnings: [], proxyThreads: [] };
   const addresses = [{ name: 'web', address: '10.0.0.100/24', reason: 'why', ...placement }];
   const others = { live: true, isComplete: true, items: [], addresses, nodes: [{ id: 'n1', can: ['web'] }] };
   const server = await serve(({ url = '' }, response) =>

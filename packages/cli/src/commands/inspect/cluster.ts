@@ -11,7 +11,7 @@ import {
   groupProblems,
 } from '@flotilla/shared';
 import { appArgument, appFields, findApp, usesPool } from '../../apps/index.ts';
-import { type ApiClient, LOCAL_READ, type MayLack, nullOn } from '../../client/index.ts';
+import { type ApiClient, LOCAL_READ } from '../../client/index.ts';
 import {
   apiCommand,
   type ApiContext,
@@ -26,9 +26,7 @@ import {
   colors,
   type Column,
   compareIds,
-  describePoolsDown,
   duration,
-  findPoolsDown,
   findProblems,
   type FoundProblems,
   isQuoted,
@@ -57,7 +55,6 @@ const MEMBER_COLUMNS: readonly Column<MemberRow>[] = [
   { title: 'role', get: ({ role, alive }) => (alive ? role : 'unknown') },
   field('voter'),
   { title: 'zone', get: ({ zone = null }) => zone, isOptional: true },
-  // Version 0.1.0 does not send `witness`.
   { title: 'witness', get: ({ witness }) => (witness ? true : null), isOptional: true },
   field('alive'),
   field('ready'),
@@ -70,13 +67,12 @@ const MEMBER_COLUMNS: readonly Column<MemberRow>[] = [
   { title: 'not ready because', get: ({ reasons }) => reasons.join('; ') || null, isOptional: true },
 ];
 
-const HEALTH_COLUMNS: readonly Column<MayLack<BackendHealth, 'state'>>[] = [
+const HEALTH_COLUMNS: readonly Column<BackendHealth>[] = [
   field('pool'),
   { title: 'backend', get: backendName },
   field('verdict'),
   { title: 'failure', get: ({ failure }) => failure ?? null, isOptional: true },
-  // Version 0.1.0 does not send `state`.
-  { title: 'state', get: ({ state = 'enabled' }) => (state === 'enabled' ? null : state), isOptional: true },
+  { title: 'state', get: ({ state }) => (state === 'enabled' ? null : state), isOptional: true },
   { title: 'since', get: ({ since }) => new Date(since).toISOString() },
   field('reason'),
   {
@@ -98,8 +94,7 @@ const SESSION_COLUMNS: readonly Column<StickySession>[] = [
   field('revision'),
 ];
 
-/** Version 0.1.0 does not send `fence`. */
-function phaseOf({ phase, fence = null }: MayLack<DrainStatus, 'fence'>): string {
+function phaseOf({ phase, fence }: DrainStatus): string {
   if (fence === null) return phase;
   return fence.healing ? 'healing' : 'fenced';
 }
@@ -145,15 +140,13 @@ export function healthCommand(): Command {
 
 /** Returns the table row for an external log store, or no row if the nodes store the log themselves. */
 function storeRow({ store }: NodeStatus): [string, unknown][] {
-  // Version 0.1.0 does not send `store`.
   return store ? [['log', store.fault === null ? `in ${store.name}` : `in ${store.name} (unavailable)`]] : [];
 }
 
 /** Returns null if there are no virtual addresses. */
 async function readSteering(client: ApiClient): Promise<ApiResponse<'GET /v1/steering'> | null> {
-  // Version 0.1.0 lacks the route.
-  const steering = await client.get('GET /v1/steering', { query: LOCAL_READ }).catch(nullOn(404));
-  return steering?.addresses.length ? steering : null;
+  const steering = await client.get('GET /v1/steering', { query: LOCAL_READ });
+  return steering.addresses.length > 0 ? steering : null;
 }
 
 /** A cluster in Kubernetes can have hundreds of addresses. */
@@ -171,17 +164,14 @@ function addressesRow(addresses: readonly AddressSummary[]): [string, unknown][]
 /** More problems would push the summary off the screen. */
 const LISTED_PROBLEMS_COUNT = 5;
 
-async function showProblems(client: ApiClient, { list, gap }: FoundProblems, { warnings }: NodeStatus): Promise<void> {
+function showProblems({ list, gap }: FoundProblems, { warnings }: NodeStatus): void {
   const { items = [], omittedCount = 0 } = list ?? {};
   const groups = groupProblems(items);
   const listed = groups.slice(0, LISTED_PROBLEMS_COUNT);
   for (const group of listed) show(problemText(group, LISTED_PROBLEMS_COUNT));
   const restCount = groups.length - listed.length + omittedCount;
   if (restCount > 0) show(`… and ${restCount} more. To list them: ${FLOTILLA} problems`);
-  const others = [
-    ...warnings.filter((warning) => !isQuoted(warning, listed.flat())),
-    ...(list === null ? await describePoolsDown(client, await findPoolsDown(client)) : []),
-  ];
+  const others = warnings.filter((warning) => !isQuoted(warning, listed.flat()));
   for (const warning of others) show(colors.yellow(`warning: ${warning}`));
   if (gap !== null) show(colors.dim(oneLine(`problems may be missing: ${gap}`)));
 }
@@ -207,7 +197,7 @@ async function showAppStatus(context: ApiContext, target: string): Promise<void>
   if (format !== 'table') return;
   // An app also depends on nodes, listeners and shared certificates, so none of the cluster's problems is left out.
   if (found.list?.items.length) show('\nProblems of the whole cluster:');
-  await showProblems(client, found, await client.get('GET /v1/status'));
+  showProblems(found, await client.get('GET /v1/status'));
   if (health.length > 0) show(`\n${renderList(format, { value: null, rows: health, columns: HEALTH_COLUMNS })}`);
 }
 
@@ -230,7 +220,7 @@ export function statusCommand(): Command {
         };
         return show(renderRecord(format, { ...status, members: members.items, ...more }, []));
       }
-      const addresses = steering === null ? [] : summarizeAddresses(steering, status.quorum);
+      const addresses = steering === null ? [] : summarizeAddresses(steering);
       const { node, leader } = status;
       const { rows, totals } = summarizeMembers<MemberRow>(
         members.items.map((member) => (member.id === node.id ? { ...member, role: status.role } : member)),
@@ -255,7 +245,7 @@ export function statusCommand(): Command {
         ]),
       );
       if (found.list?.items.length) await showAddresses(context);
-      await showProblems(client, found, status);
+      showProblems(found, status);
       showAddressRepairs(addresses);
       const omitted = members.items.length - rows.length;
       const rest = omitted === 0 ? '' : colors.dim(`\n… and ${omitted} more. To list all: ${FLOTILLA} members`);

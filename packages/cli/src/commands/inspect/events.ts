@@ -1,7 +1,6 @@
 /** `flotilla events`: what has happened in a period of the past week. */
 import type { Command } from 'commander';
 import { type ApiResponse, type JournalEntry, oneLine } from '@flotilla/shared';
-import { explainOn } from '../../client/index.ts';
 import {
   apiCommand,
   type ApiContext,
@@ -10,7 +9,6 @@ import {
   type PeriodOptions,
   showAddresses,
 } from '../../command-base/index.ts';
-import { FLOTILLA } from '../../invocation.ts';
 import { colors, duration, localTime, paintSeverity, remark, renderValue, show } from '../../output/index.ts';
 
 const SLACK_MS = 10_000;
@@ -38,8 +36,7 @@ async function runEvents(context: ApiContext, options: PeriodOptions & { readonl
   const period = periodOf(options);
   const query = { ...period, limit: options.limit };
   await showAddresses(context);
-  const tooOld = `this node's version keeps no journal. Upgrade it, or run: ${FLOTILLA} audit`;
-  const found = await client.get('GET /v1/journal', { query }).catch(explainOn(404, tooOld));
+  const found = await client.get('GET /v1/journal', { query });
   if (format !== 'table') show(renderValue(format, found));
   else if (found.items.length > 0) show(found.items.map(lineOf).join('\n'));
   else remark(`nothing was recorded from ${localTime(period.since ?? 0)} to ${localTime(period.until ?? Date.now())}`);

@@ -12,7 +12,7 @@ import {
 } from '@flotilla/shared';
 import { remarkIfAppName } from '../../apps/index.ts';
 import { CliError } from '../../cli-error.ts';
-import { type ApiClient, LOCAL_READ, type MayLack } from '../../client/index.ts';
+import { type ApiClient, LOCAL_READ } from '../../client/index.ts';
 import { apiCommand, readWithLocalFallback, showAddresses } from '../../command-base/index.ts';
 import {
   backendName,
@@ -35,17 +35,14 @@ interface Options {
   readonly local?: boolean;
 }
 
-/** Versions up to 0.2.0 do not send `addresses`. */
-type Listener = MayLack<ListenerConfig, 'addresses'>;
-
 /** Picks the listener that matches the port and address of the URL. Falls back to `web`, then to the only listener. */
 async function listenerFor(client: ApiClient, url: string): Promise<string> {
   const { items } = await client.get('GET /v1/listeners', { query: LOCAL_READ });
-  const all: readonly Listener[] = items.filter(({ protocol }) => protocol === 'http' || protocol === 'https');
+  const all = items.filter(({ protocol }) => protocol === 'http' || protocol === 'https');
   const [, scheme = 'http', port] = /^(?:(https?):\/\/)?(?:[^/?#]*:(\d+)(?=$|[/?#]))?/i.exec(url) ?? [];
   const urlPort = Number(port ?? (scheme.toLowerCase() === 'https' ? 443 : 80));
   const onPort = url.startsWith('/') ? [] : all.filter((entry) => entry.port === urlPort);
-  if (onPort.some(({ addresses = [] }) => addresses.length > 0)) return listenerByAddress(client, url, onPort);
+  if (onPort.some(({ addresses }) => addresses.length > 0)) return listenerByAddress(client, url, onPort);
   const candidate = onPort[0] ?? all.find(({ name }) => name === 'web');
   if (candidate !== undefined) return candidate.name;
   const [only, ...others] = all;
@@ -58,7 +55,7 @@ async function listenerFor(client: ApiClient, url: string): Promise<string> {
 }
 
 /** Picks among listeners that share a port. This needs an IP address in the URL, unless there is only one. */
-async function listenerByAddress(client: ApiClient, url: string, onPort: readonly Listener[]): Promise<string> {
+async function listenerByAddress(client: ApiClient, url: string, onPort: readonly ListenerConfig[]): Promise<string> {
   const host = URL.parse(`http://${targetOf(url).host}`)?.hostname ?? '';
   const ip = canonicalIp(host.replace(/^\[|\]$/g, ''));
   const names = onPort.map(({ name }) => name).join(', ');
@@ -72,9 +69,8 @@ async function listenerByAddress(client: ApiClient, url: string, onPort: readonl
   const steering = await client.get('GET /v1/steering', { query: LOCAL_READ });
   const virtual = steering.addresses.find(({ address }) => canonicalIp(address.split('/')[0] ?? '') === ip);
   const found =
-    onPort.find(({ addresses = [] }) =>
-      addresses.some((entry) => entry === virtual?.name || canonicalIp(entry) === ip),
-    ) ?? onPort.find(({ addresses = [] }) => addresses.length === 0);
+    onPort.find(({ addresses }) => addresses.some((entry) => entry === virtual?.name || canonicalIp(entry) === ip)) ??
+    onPort.find(({ addresses }) => addresses.length === 0);
   if (found !== undefined) return found.name;
   throw new CliError(
     EXIT.usage,
@@ -127,7 +123,7 @@ export function explainCommand(): Command {
     );
 }
 
-/** Adds the current load to each backend. The explanation is useful without it, and old versions lack the route. */
+/** Adds the current load to each backend. The explanation is useful without it. */
 async function withLoad(client: ApiClient, explanation: Explanation, listener: string) {
   const traffic = explanation.pools.length === 0 ? null : await client.once('GET /v1/traffic').catch(() => null);
   const loadOf = clusterLoads(traffic);
@@ -156,12 +152,7 @@ function blockLines({ block }: Explanation): string[] {
   return [`this client is blocked (${details}). Without the block:`];
 }
 
-/** Version 0.1.0 sends neither `resolvedBy` nor `reachedBy`. */
-function steeringLines({
-  resolvedBy: dns = null,
-  reachedBy = [],
-  site,
-}: MayLack<Explanation, 'resolvedBy' | 'reachedBy'>): string[] {
+function steeringLines({ resolvedBy: dns, reachedBy, site }: Explanation): string[] {
   return [
     ...(site === undefined ? [] : [choiceText(site)]),
     // The answers of the name cover all clients, and would contradict the choice for this one.
@@ -172,9 +163,8 @@ function steeringLines({
   ];
 }
 
-/** Versions before 0.3.0 do not send `filters`. */
-export function renderExplanation(listener: string, explanation: MayLack<Explanation, 'filters'>): string {
-  const { route, refusal, match, filters = [], action, pools } = explanation;
+export function renderExplanation(listener: string, explanation: Explanation): string {
+  const { route, refusal, match, filters, action, pools } = explanation;
   const steps = filters.map(({ name, scope, applies, forPool }) => {
     const only = forPool === undefined ? '' : `, only for pool ${forPool}`;
     return `→ filter ${name} of the ${scope}${only}${applies ? '' : ': skipped, its conditions do not match'}`;

@@ -1,10 +1,9 @@
 /** `flotilla failures`: recent failed requests, connections and attempts, on all nodes. */
 import type { Command } from 'commander';
-import { type ApiResponse, EXIT } from '@flotilla/shared';
+import type { ApiResponse } from '@flotilla/shared';
 import { backendId } from '@flotilla/shared/yaml';
 import { appOption, findApp, findAppIfAny, remarkIfAppName } from '../../apps/index.ts';
-import { CliError } from '../../cli-error.ts';
-import { type ApiClient, ApiError, hasErrorCode, LOCAL_READ, type Query } from '../../client/index.ts';
+import { type ApiClient, hasErrorCode, LOCAL_READ, type Query } from '../../client/index.ts';
 import {
   apiCommand,
   backendsAt,
@@ -40,7 +39,7 @@ export function failuresCommand(): Command {
       const apps = options.app === undefined ? undefined : (await findApp(client, options.app, LOCAL_READ)).name;
       const { since, until } = periodOf(options);
       const query = { requestId, client: address, host, path, pool, status, limit, backend, apps, since, until };
-      const found = await search(client, query).catch(explainRefusal);
+      const found = await search(client, query);
       if (since !== undefined && since < found.since)
         remark(colors.yellow(`failures before ${localTime(found.since)} may no longer be stored`));
       for (const { id, error } of found.nodes)
@@ -83,10 +82,4 @@ async function search(client: ApiClient, query: Filters): Promise<ApiResponse<'G
     return found;
   const app = await findAppIfAny(client, String(requestId));
   return app === undefined ? found : search(client, { ...query, requestId: undefined, apps: app.name });
-}
-
-function explainRefusal(error: unknown): never {
-  if (error instanceof ApiError && error.status === 400 && /\b(since|until)\b/.test(error.message))
-    throw new CliError(EXIT.failure, "this node's version cannot filter by time. Use an upgraded node with --server");
-  throw error;
 }

@@ -42,7 +42,7 @@ it.each([
   ['a warning in an incomplete list', list([problem('warning')], false), 3, 'UNKNOWN: Pool api is down'],
   ['a critical problem in an incomplete list', list([problem('critical')], false), 2, 'CRITICAL: Pool api is down'],
   ['its removal', list([{ ...problem('warning', 'Removed.'), code: 'node-removed' }], false), 1, 'WARNING: Removed'],
-  ['no list', null, 3, "UNKNOWN: this node's version does not list problems"],
+  ['no list', null, 3, 'UNKNOWN: HTTP 404'],
 ])('gives Nagios an exit code and a summary if the node reports %s', async (_, found, code, start) => {
   const server = await serveNode(found);
   const plain = await run(server, 'problems');
@@ -83,8 +83,8 @@ it.each(['status', 'doctor'])('shows a critical problem in %s, and keeps the exi
   expect([code, stdout.match(/pool \w+ is/gi)?.length]).toEqual([0, 1]);
 });
 
-it.each(['status', 'doctor'])('checks the pools of an older node in %s, and claims no health', async (name) => {
+it.each(['status', 'doctor'])('claims no health in %s if the node has no list of problems', async (name) => {
   const { code, stdout } = await run(await serveNode(null), name);
-  expect(stdout).toMatch(/no backend of pool old is in service[^]*problems may be missing: this node's version/);
+  expect(stdout).toContain('problems may be missing: HTTP 404');
   expect(code).toBe(0);
 });

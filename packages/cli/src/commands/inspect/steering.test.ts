@@ -17,7 +17,7 @@ async function wait(responses: string[][][], ...args: string[]) {
         ...placement,
       };
     });
-    response.end(JSON.stringify({ live: true, addresses, dns: [], nodes: [] }));
+    response.end(JSON.stringify({ live: true, addresses, ranges: [], dns: [], nodes: [] }));
   });
   return runInThread({ args: ['steering', '--wait', ...args, '--server', server], env: {} });
 }

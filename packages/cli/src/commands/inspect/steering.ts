@@ -9,7 +9,7 @@ import {
   type SteeringNode,
 } from '@flotilla/shared';
 import { CliError } from '../../cli-error.ts';
-import { LOCAL_READ, type MayLack } from '../../client/index.ts';
+import { LOCAL_READ } from '../../client/index.ts';
 import { apiCommand, durationOption } from '../../command-base/index.ts';
 import { type Column, compareIds, nodesText, type OutputFormat, remark, renderList, show } from '../../output/index.ts';
 import { Deadline, poll } from '../../wait.ts';
@@ -46,14 +46,11 @@ const SESSION_COLUMNS: readonly Column<SteeringNode['bgp'][number] & { readonly 
   { title: 'reason', get: ({ reason }) => reason || null, isOptional: true },
 ];
 
-/** Version 0.2.0 does not send `standby`, `reasons` or `records`. */
-type DnsName = MayLack<DnsNameStatus, 'standby' | 'reasons' | 'records'>;
-
-const NAME_COLUMNS: readonly Column<DnsName>[] = [
+const NAME_COLUMNS: readonly Column<DnsNameStatus>[] = [
   { title: 'dns name', get: ({ name }) => name },
   { title: 'answers', get: (name) => withReasons(name.answers, name) ?? 'nothing' },
   { title: 'records', get: recordsText, isOptional: true },
-  { title: 'standby', get: ({ standby = [] }) => listed(standby), isOptional: true },
+  { title: 'standby', get: ({ standby }) => listed(standby), isOptional: true },
   { title: 'excluded', get: (name) => withReasons(name.missing, name), isOptional: true },
 ];
 
@@ -66,11 +63,11 @@ function listed(items: readonly string[]): string | null {
   return items.length === 0 ? null : items.slice(0, LISTED_MAX_COUNT).join(', ') + more;
 }
 
-function withReasons(ids: readonly string[], { reasons = {} }: DnsName): string | null {
+function withReasons(ids: readonly string[], { reasons }: DnsNameStatus): string | null {
   return listed(ids.map((id) => (Object.hasOwn(reasons, id) ? `${id} (${reasons[id]})` : id)));
 }
 
-function recordsText({ records = [] }: DnsName): string | null {
+function recordsText({ records }: DnsNameStatus): string | null {
   const quoted = (text: string): string =>
     JSON.stringify(text.length > TEXT_MAX_CHARS ? `${text.slice(0, TEXT_MAX_CHARS)}…` : text);
   const texts = [...Map.groupBy(records, ({ type }) => type)].map(
@@ -80,8 +77,7 @@ function recordsText({ records = [] }: DnsName): string | null {
 }
 
 function showSteering(format: OutputFormat, value: ApiResponse<'GET /v1/steering'>): void {
-  // Version 0.2.0 does not send `ranges`.
-  const { addresses, ranges = [], dns } = value as MayLack<typeof value, 'ranges'>;
+  const { addresses, ranges, dns } = value;
   const addressTable = renderList(format, { value, rows: addresses, columns: COLUMNS });
   if (format !== 'table') return show(addressTable);
   const sessions = value.nodes

@@ -39,17 +39,15 @@ async function watch(context: ApiContext, options: Options): Promise<void> {
         reconnecting.restart(retryForMs);
         if (event.id !== '') {
           lastId = event.id;
-          // Version 0.1.0 only understands the revision part of an event id.
-          from = event.id.split('.', 1)[0];
+          from = undefined;
         }
         if (event.data !== '') showStep(format, lineOf(event), dataOf(event));
       }
       if (!signal.aborted) remark(colors.dim('connection closed; reconnecting'));
       reconnecting.restart(retryForMs);
     } catch (error) {
-      if (hasErrorCode(error, TOO_OLD) && options.from !== from) {
+      if (hasErrorCode(error, TOO_OLD) && lastId !== undefined) {
         remark(colors.yellow('some changes were missed and are no longer available; continuing from now'));
-        from = undefined;
         lastId = undefined;
       } else if (!isTransient(error) || reconnecting.hasPassed) throw error;
     }
@@ -59,7 +57,6 @@ async function watch(context: ApiContext, options: Options): Promise<void> {
 
 const lineOf = ({ event, data, id }: ServerEvent): string => {
   const text = eventText(event, data);
-  // Servers up to version 0.5.0 send no time, and the time of arrival would be wrong for a replayed event.
   const { timeMs } = parseResponse<{ timeMs?: number }>(data);
   const time = timeMs === undefined ? '' : `${new Date(timeMs).toISOString()} `;
   return `${time}${colors.dim(id.padStart(8))}  ${colors.bold(event.padEnd(8))} ${text}`;

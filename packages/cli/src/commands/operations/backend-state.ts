@@ -3,14 +3,14 @@ import { randomUUID } from 'node:crypto';
 import type { Option } from 'commander';
 import { type BackendState, type BackendUsage, errorText, EXIT } from '@flotilla/shared';
 import { CliError } from '../../cli-error.ts';
-import { type ApiClient, hasErrorCode } from '../../client/index.ts';
+import type { ApiClient } from '../../client/index.ts';
 import { type ApiContext, durationOption, findBackend, showAddresses } from '../../command-base/index.ts';
 import { FLOTILLA } from '../../invocation.ts';
 import { DRAIN_POLL_MS, FAILOVER } from '../../limits.ts';
 import { remark, showDone, showStep, warn } from '../../output/index.ts';
 import { Deadline, poll } from '../../wait.ts';
 import { backendParams } from '../configuration/config.ts';
-import { LogLedger, readReleases } from './deploy/log-ledger.ts';
+import { Ledger, readReleases } from './deploy/ledger.ts';
 
 const PROGRESS_EVERY_MS = 1_000;
 
@@ -53,16 +53,7 @@ export class BackendControl {
   async usage(target: string): Promise<BackendUsage> {
     this.#checkpoint();
     const call = { params: backendParams(target), ...FAILOVER };
-    const read = () => this.#client.get('GET /v1/pools/:pool/backends/:name/usage', { ...call, skipsNotFound: true });
-    const usage = await read().catch(async (error: unknown) => {
-      if (!hasErrorCode(error, 'NOT_FOUND')) throw error;
-      // If the backend exists, it is the route that the servers lack.
-      await this.#client.get('GET /v1/pools/:pool/backends/:name', call);
-      throw new CliError(
-        EXIT.unavailable,
-        `cannot wait for ${target}: use --server with a node of version 0.6.0 or later`,
-      );
-    });
+    const usage = await this.#client.get('GET /v1/pools/:pool/backends/:name/usage', call);
     for (const { node, status, reason } of usage.nodes) {
       if (status !== 'dead' || this.#reportedDead.has(node)) continue;
       this.#reportedDead.add(node);
@@ -126,8 +117,7 @@ export async function changeBackend(
   if (target !== given) await showAddresses(context);
   const control = new BackendControl(client);
   const response = await control.setState(target, state);
-  // Versions up to 0.5.0 do not wait for their peers.
-  const unconfirmed = ('unconfirmed' in response && response.unconfirmed) || ['other nodes'];
+  const unconfirmed = ('unconfirmed' in response && response.unconfirmed) || [];
   const except = unconfirmed.length === 0 ? '' : ` (not confirmed by ${unconfirmed.join(', ')})`;
   const sentence = {
     enabled: `${target} is enabled${except}`,
@@ -137,7 +127,7 @@ export async function changeBackend(
   if ('warning' in response) warn(response.warning);
   // The operator now owns the state, so a repeated deployment must not enable the backend.
   if (state !== 'enabled')
-    await new LogLedger(client).endHold(target).catch((error: unknown) => {
+    await new Ledger(client).endHold(target).catch((error: unknown) => {
       warn(`cannot check whether ${target} is part of an unfinished deployment: ${errorText(error)}`);
     });
   else await warnOfRejection(client, target);

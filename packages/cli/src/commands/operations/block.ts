@@ -14,7 +14,6 @@ import {
   parseNetwork,
 } from '@flotilla/shared';
 import { CliError } from '../../cli-error.ts';
-import { explainOn } from '../../client/index.ts';
 import {
   apiCommand,
   type ApiContext,
@@ -28,7 +27,6 @@ import { FAILOVER } from '../../limits.ts';
 import { remark, renderList, show, showDone, warn } from '../../output/index.ts';
 import { type Confirmation, nodesText, reportUnconfirmed } from './confirmation.ts';
 
-const CALL = { ...FAILOVER, skipsNotFound: true };
 const ADDRESSES_HELP = 'IP addresses or networks; - reads them from standard input, one per line';
 const PAGE_COUNT = 10_000;
 const NAMED_MAX_COUNT = 3;
@@ -75,7 +73,7 @@ async function block(
   const { for: ttlMs, reason = '', force } = options;
   const addresses = readAddresses(texts);
   const results = await inBatches(addresses, 'blocked', async (batch) => {
-    const call = { ...CALL, query: force === true ? 'force=true' : '', body: { addresses: batch, ttlMs, reason } };
+    const call = { ...FAILOVER, query: force === true ? 'force=true' : '', body: { addresses: batch, ttlMs, reason } };
     return (await client.call('POST /v1/blocks', call)).body;
   });
   const { confirmed, unconfirmed } = lastConfirmation(results);
@@ -89,7 +87,7 @@ async function block(
 
 async function unblock({ client, format }: ApiContext, texts: string[]) {
   const results = await inBatches(readAddresses(texts), 'unblocked', async (addresses) => {
-    return (await client.call('POST /v1/blocks/lift', { ...CALL, body: { addresses } })).body;
+    return (await client.call('POST /v1/blocks/lift', { ...FAILOVER, body: { addresses } })).body;
   });
   const { confirmed, unconfirmed } = lastConfirmation(results);
   const lifted = results.flatMap((result) => result.lifted);
@@ -124,10 +122,10 @@ async function listBlocks(
     query.set('limit', String(Math.min(PAGE_COUNT, options.limit - items.length)));
     if (page?.next) query.set('after', page.next);
     page = await readWithLocalFallback(
-      (call) => client.call('GET /v1/blocks', { ...call, skipsNotFound: true }),
+      (call) => client.call('GET /v1/blocks', call),
       query.toString(),
       options.local === true,
-    ).catch(explainOlderNode);
+    );
     items.push(...page.items);
   } while (page.next !== null && items.length < options.limit);
   const { totalCount } = page;
@@ -175,16 +173,11 @@ async function inBatches<T>(addresses: readonly string[], done: string, send: (b
       results.push(await send(addresses.slice(at, at + BLOCK_BATCH_MAX_COUNT)));
     } catch (error) {
       if (at > 0) warn(`the first ${at} addresses were ${done}; the error concerns the others`);
-      explainOlderNode(error);
+      throw error;
     }
   }
   return results;
 }
-
-const explainOlderNode = explainOn(
-  'NOT_FOUND',
-  "this node's version has no blocks; upgrade all nodes, or use the listener's `deny`",
-);
 
 /** Nodes apply the log in order, so one that has confirmed the last batch has them all. */
 function lastConfirmation(results: readonly Confirmation[]): Confirmation {

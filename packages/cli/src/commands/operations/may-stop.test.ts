@@ -1,6 +1,6 @@
-/** Tests the decisions of `may-stop` for each state of a cluster, and for the responses of earlier versions. */
+/** Tests the decisions of `may-stop` for each state of a cluster. */
 import { expect, it } from 'vitest';
-import { LEAVING_REASON, WITNESS_REASON } from '@flotilla/shared';
+import { FLOOR, LEAVING_REASON, WITNESS_REASON } from '@flotilla/shared';
 import { ApiClient, mayStop, parseServers } from '../../client/index.ts';
 import { runInThread } from '../../testing/index.ts';
 import { serve, serveLists } from '../../testing/stub-api.ts';
@@ -16,13 +16,12 @@ const STATES: Readonly<Record<string, object>> = {
 };
 
 function membersOf(states: string): object[] {
-  const common = { alive: true, ready: false, reasons: [], voter: true, drain: null, version: '0.5.0' };
+  const common = { alive: true, ready: false, reasons: [], voter: true, drain: null, featureLevel: FLOOR.level };
   return states.split(' ').map((state, at) => ({ id: `n${at + 1}`, ...common, ...STATES[state] }));
 }
 
 it.each([
   ['up up up', 'OK', true],
-  ['up up up', 'BAD_REQUEST', true],
   ['up up up', 'CONFLICT', false],
   ['up up dead', 'CONFLICT', false],
   ['unready up dead', 'CONFLICT', false],
@@ -57,11 +56,22 @@ it.each([
   const server = await (code === 'NO_QUORUM'
     ? serveLists({ members: items })
     : serve(({ method }, response) => {
-        if (method !== 'PUT' || code === 'OK') response.end(JSON.stringify({ live: true, items }));
-        else response.writeHead(code === 'CONFLICT' ? 409 : 400).end(JSON.stringify({ error: { code } }));
+        if (method !== 'PUT' || code === 'OK')
+          response.end(JSON.stringify({ live: true, items, addresses: [], nodes: [] }));
+        else response.writeHead(409).end(JSON.stringify({ error: { code } }));
       }));
   const client = new ApiClient({ servers: parseServers(server), retryForMs: 0 });
   expect((await mayStop(client, 'n1', 0)).mayStop).toBe(expected);
+});
+
+it.each([
+  ['up up up', false, /too old for a rolling upgrade.* first.* stop all nodes/],
+  ['up', true, /only node/],
+])('decides for the nodes "%s" below the level of the previous release', async (states, expected, reason) => {
+  const items = membersOf(states).map((member) => ({ ...member, featureLevel: FLOOR.level - 1 }));
+  const server = await serve((_request, response) => response.end(JSON.stringify({ live: true, items })));
+  const client = new ApiClient({ servers: parseServers(server), retryForMs: 0 });
+  expect(await mayStop(client, 'n1', 0)).toEqual({ mayStop: expected, reason: expect.stringMatching(reason) });
 });
 
 it.each([
@@ -98,7 +108,7 @@ it('stops a drained node only with --force if another voter died during the drai
     isDrained ||= method === 'GET' && url.includes('/drain');
     if (url.endsWith('/stop')) stopsCount++;
     const items = membersOf(isDrained ? 'drained up dead' : 'up up up');
-    response.end(JSON.stringify({ live: true, phase: 'drained', connections: 0, items }));
+    response.end(JSON.stringify({ live: true, phase: 'drained', connections: 0, addresses: [], nodes: [], items }));
   });
   const args = ['drain', 'n1', '--then-stop', '--server', server];
   expect([(await runInThread({ args, env: {} })).code, stopsCount]).toEqual([1, 0]);

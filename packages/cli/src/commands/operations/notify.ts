@@ -3,12 +3,11 @@ import type { Command } from 'commander';
 import { EXIT } from '@flotilla/shared';
 import { CliCommand } from '../../cli-command.ts';
 import { CliError } from '../../cli-error.ts';
-import { hasErrorCode } from '../../client/index.ts';
 import { apiCommand, apiContext } from '../../command-base/index.ts';
 import { showDone } from '../../output/index.ts';
 
 /** A node waits up to 10 s for the receivers, and up to 20 s for a peer that does so. */
-const CALL = { repeatAfterMs: 25_000, skipsNotFound: true };
+const CALL = { repeatAfterMs: 25_000 };
 
 export function notifyCommand(): Command {
   const test = apiCommand('test', 'Send a test message, and fail unless every receiver accepts it')
@@ -26,10 +25,7 @@ async function runTest(secret: string | undefined, { from }: { from?: string }, 
   if (secret?.includes('/') === true) throw new CliError(EXIT.usage, 'pass the name of the secret, not the URL');
   const { client, format } = apiContext(command);
   const request = { ...CALL, body: { urlSecret: secret, node: from } };
-  const { body } = await client.call('POST /v1/notifications/test', request).catch((error: unknown) => {
-    const isOlder = hasErrorCode(error, 'NOT_FOUND') && from === undefined;
-    throw isOlder ? new CliError(EXIT.failure, 'the cluster has a node that is too old for notifications') : error;
-  });
+  const { body } = await client.call('POST /v1/notifications/test', request);
   const lines = body.items.map(({ urlSecret, format: kind, error }) => {
     const result = error === null ? `accepted the test from ${body.node}` : `failed from ${body.node}: ${error}`;
     return `${urlSecret} (${kind}): ${result}`;

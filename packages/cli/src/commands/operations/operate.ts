@@ -3,7 +3,7 @@ import type { Command } from 'commander';
 import { type Config, type DrainStatus, errorText, EXIT, oneLine } from '@flotilla/shared';
 import { appOption, loadOperateApp } from '../../apps/index.ts';
 import { attempting, CliError } from '../../cli-error.ts';
-import { type ApiClient, hasErrorCode, type MayLack, mayStop, stopText } from '../../client/index.ts';
+import { type ApiClient, hasErrorCode, mayStop, stopText } from '../../client/index.ts';
 import { apiCommand, apiContext, duration, hasAddress, readWithLocalFallback } from '../../command-base/index.ts';
 import { replaceUserFile, SECRET_MODE } from '../../files.ts';
 import { FLOTILLA } from '../../invocation.ts';
@@ -88,13 +88,7 @@ async function followDrain(client: ApiClient, id: string, format: OutputFormat):
   await poll(read, { until: ({ phase }) => phase === 'drained', everyMs: DRAIN_POLL_MS });
 }
 
-/** Version 0.1.0 sends neither `waitsFor` nor `addresses`. */
-function progressText({
-  phase,
-  connections,
-  waitsFor,
-  addresses = [],
-}: MayLack<DrainStatus, 'waitsFor' | 'addresses'>): string {
+function progressText({ phase, connections, waitsFor, addresses }: DrainStatus): string {
   const layers: Readonly<Record<string, string>> = {
     addresses: `waiting for other nodes to take over ${addresses.join(', ')}`,
     routers: 'waiting for routers to use other nodes',

@@ -10,7 +10,7 @@ vi.setConfig({ testTimeout: 60_000 });
 async function rollingRestart(reasons: Record<string, string | null>, isCancelled = false) {
   const restarted: string[] = [];
   let conflictsCount = Object.values(reasons).filter((reason) => reason === 'leaving the cluster').length;
-  const drainOf = (id: string) => (reasons[id] ? { phase: 'drained', reason: reasons[id] } : null);
+  const drainOf = (id: string) => (reasons[id] ? { phase: 'drained', addresses: [], reason: reasons[id] } : null);
   const server = await serve((request, response) => {
     const [id = '', action] = request.url?.split('/').slice(3) ?? [];
     const send = (body: unknown, status = 200) => void response.writeHead(status).end(JSON.stringify(body));
@@ -29,10 +29,11 @@ async function rollingRestart(reasons: Record<string, string | null>, isCancelle
       id: each,
       alive: true,
       ready: true,
+      operational: true,
       reasons: [],
       drain: drainOf(each),
     }));
-    return send({ live: true, items, node: { startedAt: 'now' }, quorum: true, reasons: [] });
+    return send({ live: true, items, addresses: [], nodes: [], node: { startedAt: 'now' }, quorum: true, reasons: [] });
   });
   return { ...(await runInThread({ args: ['rolling-restart', '--server', server], env: {} })), restarted, reasons };
 }
@@ -59,11 +60,22 @@ it.each([
     id: `n${n}`,
     alive: true,
     ready: true,
+    operational: true,
     voter: true,
     reasons: [],
     drain: null,
   }));
-  const body = { live: true, items, store, phase: 'drained', node: { startedAt: 'now' }, quorum: true, reasons: [] };
+  const body = {
+    live: true,
+    items,
+    addresses: [],
+    nodes: [],
+    store,
+    phase: 'drained',
+    node: { startedAt: 'now' },
+    quorum: true,
+    reasons: [],
+  };
   const server = await serve((_request, response) => response.end(JSON.stringify(body)));
   const { stdout } = await runInThread({ args: ['rolling-restart', '--parallel', '2', '--server', server], env: {} });
   expect(
@@ -82,8 +94,17 @@ it.each([
   [503, 0, /waiting: injected/],
   [403, 1, /HTTP_403: injected/],
 ])('handles one error %i while a rolling restart waits for a drain: exit code %i', async (status, code, text) => {
-  const items = [{ id: 'n1', alive: true, ready: true, reasons: [], drain: null }];
-  const body = { live: true, items, phase: 'drained', node: { startedAt: 'now' }, quorum: true, reasons: [] };
+  const items = [{ id: 'n1', alive: true, ready: true, operational: true, reasons: [], drain: null }];
+  const body = {
+    live: true,
+    items,
+    addresses: [],
+    nodes: [],
+    phase: 'drained',
+    node: { startedAt: 'now' },
+    quorum: true,
+    reasons: [],
+  };
   const error = { code: `HTTP_${status}`, message: 'injected' };
   let readsCount = 0;
   const server = await serve(({ method, url = '' }, response) => {
@@ -95,9 +116,9 @@ it.each([
 });
 
 it.each([
-  ['0.5.0', 0, [{ version: '0.5.0' }]],
-  ['0.5.0+075c7f3', 0, [{ version: '0.5.0' }]],
-  ['0.6.0+643e50c.held.8', 0, [{ version: '0.6.0' }]],
+  ['0.9.0', 0, [{ version: '0.9.0' }]],
+  ['0.9.0+2db424c', 0, [{ version: '0.9.0' }]],
+  ['0.9.0+2db424c.held.11', 0, [{ version: '0.9.0' }]],
   ['0.4.0+66862c3', 64, []],
 ])('holds an upgrade from the version %s with exit code %i', async (version, expectedCode, expectedBodies) => {
   const bodies: unknown[] = [];

@@ -3,7 +3,6 @@ import type { Command } from 'commander';
 import { canonicalHost, EXIT } from '@flotilla/shared';
 import { remarkIfAppName } from '../../apps/index.ts';
 import { CliError } from '../../cli-error.ts';
-import { explainOn } from '../../client/index.ts';
 import { apiCommand, type ApiContext } from '../../command-base/index.ts';
 import { FAILOVER } from '../../limits.ts';
 import { remark, showDone, warn } from '../../output/index.ts';
@@ -27,9 +26,7 @@ export function parsePurgeTarget(text: string): { host: string; pathPrefix: stri
 
 async function purge({ client, format }: ApiContext, text: string): Promise<void> {
   const { hasQuery, ...target } = parsePurgeTarget(text);
-  const { body } = await client
-    .call('POST /v1/cache/purge', { ...FAILOVER, skipsNotFound: true, body: target })
-    .catch(explainOn('NOT_FOUND', "this node's version has no cache; upgrade all nodes"));
+  const { body } = await client.call('POST /v1/cache/purge', { ...FAILOVER, body: target });
   const { host, pathPrefix, isCached, confirmed, unconfirmed, warnings } = body;
   const purged = `purged ${host}${pathPrefix === '/' ? '' : pathPrefix}${nodesText(confirmed)}`;
   showDone(format, isCached ? purged : 'nothing to purge', body);

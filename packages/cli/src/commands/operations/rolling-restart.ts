@@ -13,7 +13,6 @@ import {
   explainOn,
   hasErrorCode,
   isTransient,
-  type MayLack,
   mayStop,
   stopText,
 } from '../../client/index.ts';
@@ -271,14 +270,7 @@ async function isBack(client: ApiClient, id: string, startedAt: string): Promise
   return status.node.startedAt !== startedAt && status.quorum && !hasProblem(status) && !hasAnnouncedStop(status);
 }
 
-/** Versions up to 0.2.0 do not send `operational`, and 0.1.0 does not send `witness`. */
-function isHealthy({
-  alive,
-  ready,
-  operational = ready,
-  drain,
-  witness = false,
-}: MayLack<MemberStatus, 'operational' | 'witness'>): boolean {
+function isHealthy({ alive, operational, drain, witness }: MemberStatus): boolean {
   return alive && (operational || drain !== null || witness);
 }
 

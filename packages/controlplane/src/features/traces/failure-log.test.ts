@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { FailureLog, FailureLogs } from './failure-log.ts';
 import { FAILURES_KEPT_COUNT } from './limits.ts';
 
-const LINE = { listener: 'web', client: '10.0.0.1', requestId: 'a', status: 502, reason: '' };
+const LINE = { listener: 'web', client: '10.0.0.1', requestId: 'a', status: 502, reason: '', outcome: 'server-error' };
 
 it.each([
   ['shop.test', 'Shop.Test:8080', true],

@@ -1,7 +1,7 @@
 /** Loads the guards of changes. Only a new revision can start one, so they are polled only while one is active. */
 import type { Guard } from '@flotilla/shared/api';
 import { batch, signal } from '@preact/signals';
-import { ApiError, LOCAL, request } from '../api/client.ts';
+import { LOCAL, request } from '../api/client.ts';
 import { isActive } from './guard-text.ts';
 
 /** Active and recent guards, newest first. */
@@ -27,11 +27,8 @@ export async function updateGuards(revision: number): Promise<void> {
       shownRevisions.value = new Set(shown.map((guard) => guard.revision));
     });
     loadedRevision = revision;
-  } catch (error) {
-    // A node of an earlier version has no guards. The banner of the cluster reports all other failures of the node.
-    if (!(error instanceof ApiError) || error.status !== 404) return;
-    guards.value = [];
-    loadedRevision = revision;
+  } catch {
+    // The banner of the cluster reports the failures of the node.
   } finally {
     isBusy = false;
   }

@@ -32,7 +32,7 @@ export interface Session {
   /** The names of the claims that came from the UserInfo endpoint. */
   readonly userInfoNames: readonly string[];
   readonly loginMs: number;
-  /** The `logout` cookie at the login, or 0. Versions before 0.4.0 omit it, also when they refresh a session. */
+  /** The `logout` cookie at the login, or 0. The cookie of an old session may lack it. */
   readonly afterLogoutMs?: number | undefined;
   readonly refreshedMs: number;
   /** No page load is redirected for a refresh before this time. */

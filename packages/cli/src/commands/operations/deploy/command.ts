@@ -24,7 +24,7 @@ import { timeoutOption } from '../backend-state.ts';
 import type { DeployOptions } from './context.ts';
 import { Deployment } from './deployment.ts';
 import { lockPool } from './locks.ts';
-import { openLedger } from './log-ledger.ts';
+import { openLedger } from './ledger.ts';
 import { addSpareServers } from './spare-servers.ts';
 import { forget, showStatus } from './status.ts';
 import { type HeldLock, startWatchdog } from '../held-lock.ts';
@@ -103,8 +103,7 @@ async function runDeploy(
 async function findPool({ client }: ApiContext, target: string): Promise<string> {
   const app = await (target.includes('.') ? findApp : findAppIfAny)(client, target);
   if (app === undefined || app.pools.includes(target) || (await isPool(client, target))) return target;
-  // Nodes up to 0.8.0 do not list the routed pools.
-  const { name, pools, routedPools = [] } = app;
+  const { name, pools, routedPools } = app;
   const [pool, ...others] = routedPools;
   if (pool !== undefined && others.length === 0 && pools.includes(pool)) return pool;
   const hint = pool === undefined ? `see: ${FLOTILLA} get app ${name}` : `app ${name} uses ${routedPools.join(', ')}`;

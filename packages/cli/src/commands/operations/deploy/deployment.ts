@@ -9,7 +9,8 @@ import { type DeployContext, failure, Rejection, settleAll } from './context.ts'
 import { drain, shortageText } from './drain.ts';
 import { Examiner } from './examiner.ts';
 import { Inventory } from './inventory.ts';
-import type { Ledger, Outcome } from './ledger.ts';
+import type { Ledger } from './ledger.ts';
+import type { Outcome } from './ledger-types.ts';
 import { recoverLeftovers } from './leftovers.ts';
 import { rejectForProbes, rejectForTraffic } from './rejection.ts';
 import * as servers from './servers.ts';

@@ -98,7 +98,6 @@ export class Examiner {
 
   /** Waits until the server passes its checks, and no page is worse. Returns null then. */
   async examine(turn: Turn, deadline: Deadline, checkpoint: () => void): Promise<Objection | null> {
-    const startMs = performance.now();
     let questions: Question[] = [];
     let address = '';
     let wrong: { count: number; readonly grace: Deadline } | undefined;
@@ -115,7 +114,7 @@ export class Examiner {
       if (!(await turn.follow())) return new NotYet('it has left the pool; waiting for its replacement');
       if (address !== addressOf(turn.server)) questions = await this.#questions(turn);
       address = addressOf(turn.server);
-      const checks = await Promise.all(turn.present.map((member) => this.#check(member, turn, startMs)));
+      const checks = await Promise.all(turn.present.map((member) => this.#check(member, turn)));
       const failed = checks.find((check) => check !== null);
       if (failed?.isCrash !== true || this.#context.options.hasOwnTimeout === true) crashing.restart(CRASHING_MS);
       if (failed !== undefined) return crashing.hasPassed ? objection(false, failed.text) : new NotYet(failed.text);
@@ -163,7 +162,7 @@ export class Examiner {
   }
 
   /** Returns why the server has to wait for a check, or null. */
-  async #check(member: Member, turn: Turn, startMs: number): Promise<FailedCheck | null> {
+  async #check(member: Member, turn: Turn): Promise<FailedCheck | null> {
     const { backend, before } = member;
     const pool = this.#inventory.pool(backend.pool);
     const { health } = pool;
@@ -182,10 +181,7 @@ export class Examiner {
     }
     if (this.#hasProbed) return { text: 'its address is not confirmed yet' };
     member.passesCheck = isRequired;
-    // Such a cluster uses an enabled backend at once, even if its verdict dates from before the restart.
-    if (before.checkedOnReturn || !isRequired || backend.state === 'enabled') return null;
-    const isFresh = performance.now() - startMs >= (health.intervalMs + health.timeoutMs) * health.unhealthyAfter;
-    return isFresh && backend.verdict === 'up' ? null : { text: 'waiting for its health check' };
+    return null;
   }
 
   async #ask(question: Question): Promise<void> {
@@ -194,8 +190,6 @@ export class Examiner {
     const request = `GET ${pages.pageText(page)} in pool ${pool}`;
     const now = await this.#prober.page(member.backend, page);
     if (now === null) this.#unproven.add(`${request} was not sent: ${this.#prober.refusal}`);
-    if (this.#prober.wasShallow)
-      this.#unproven.add('redirects, scripts and style sheets were not requested: the node is too old');
     question.isSettled = now === null || pages.isPerfect(now.grades);
     if (now === null || question.isSettled) return;
     const old = await this.#askOldServers(pool, page);

@@ -82,7 +82,7 @@ export class Inventory {
   /** Returns what this site needs for the names that it serves now, and that another site could take. */
   async siteNeeds(): Promise<SiteNeed[]> {
     const { client } = this.#context;
-    const { site, names } = await client.get('GET /v1/sites', { ...FAILOVER, skipsNotFound: true });
+    const { site, names } = await client.get('GET /v1/sites', FAILOVER);
     const movable = names
       .filter(({ answers }) => site !== null && answers.includes(site))
       .filter(({ targets }) =>

@@ -1,41 +1,103 @@
 /** What a deployment writes down about each backend, so that a later run on any machine can continue safely. */
-import type { BackendUsage } from '@flotilla/shared';
+import { randomUUID } from 'node:crypto';
+import type { BackendRelease, BackendUsage } from '@flotilla/shared';
+import { type ApiClient, nullOn } from '../../../client/index.ts';
+import { FAILOVER } from '../../../limits.ts';
+import { backendParams } from '../../configuration/config.ts';
+import type { Entry, Note, Outcome } from './ledger-types.ts';
+import { targetOfUsage } from './servers.ts';
+import { StoredMarkers } from './stored-markers.ts';
 
-/** What a later run has to know about an unfinished backend. */
-export interface Note {
-  /** An operator had drained the backend, so it returns to that state. */
-  readonly wasDraining: boolean;
-  /** The signal for which its release was rejected, or ''. */
-  readonly failed: string;
+const REASON_MAX_CHARS = 500;
+
+const shortReason = (text: string): string => text.slice(0, REASON_MAX_CHARS).toWellFormed();
+
+/** Records the start of a deployment, and returns its ledger. */
+export async function openLedger(
+  client: ApiClient,
+  body: { pool: string; pools: readonly string[]; lock: { name: string; token: number } },
+): Promise<Ledger> {
+  const call = { body, idempotencyKey: randomUUID(), ...FAILOVER };
+  return new Ledger(client, (await client.call('POST /v1/deployments', call)).body.id);
 }
 
-export interface Entry {
-  /** Null unless a deployment holds the backend. A hold is void once the backend has been enabled again. */
-  readonly note: Note | null;
-  /** True also for a void hold. */
-  readonly hasHold: boolean;
-  /** The backend was in service when it was held, and its command has not run. */
-  readonly isUntouched: boolean;
-  /** Null unless it may have the release of a deployment that has not succeeded. For the text, see `encodeGrades`. */
-  readonly pages: string | null;
-}
-
-export interface Outcome {
-  readonly status: 'deployed' | 'rejected' | 'unfinished';
-  readonly reason: string;
+export async function readReleases(client: ApiClient, pool: string): Promise<readonly BackendRelease[]> {
+  const call = { params: { name: pool }, ...FAILOVER };
+  return (await client.get('GET /v1/pools/:name/releases', call).catch(nullOn('NOT_FOUND')))?.items ?? [];
 }
 
 /** A target is `pool/backend`. */
-export interface Ledger {
-  /** Returns those of the targets that have an entry, which may be outdated. */
-  listed(targets: readonly string[]): Promise<Set<string>>;
-  read(usage: BackendUsage): Promise<Entry>;
+export class Ledger {
+  readonly #client: ApiClient;
+  readonly #markers: StoredMarkers;
+  readonly #id: number | undefined;
+
+  /** Without the ID of a deployment, it can only read, and end holds. */
+  constructor(client: ApiClient, id?: number) {
+    this.#client = client;
+    this.#markers = new StoredMarkers(client);
+    this.#id = id;
+  }
+
+  /** Returns the backends that have an entry, which may be outdated, in the pools of the targets. */
+  async listed(targets: readonly string[]): Promise<Set<string>> {
+    const listed = await this.#markers.listed(targets);
+    for (const pool of new Set(targets.map((target) => backendParams(target).pool)))
+      for (const { backend, release, hold } of await readReleases(this.#client, pool))
+        if (release !== 'previous' || hold !== undefined) listed.add(`${pool}/${backend}`);
+    return listed;
+  }
+
+  async read(usage: BackendUsage): Promise<Entry> {
+    const [rows, marked] = await Promise.all([readReleases(this.#client, usage.pool), this.#markers.read(usage)]);
+    const { release = 'previous', hold, pages = '' } = rows.find(({ backend }) => backend === usage.backend) ?? {};
+    const own = { ...marked, ...(release !== 'previous' && { isUntouched: false, pages }) };
+    if (hold === undefined) return own;
+    const { enabledSince, isUntouched, ...note } = hold;
+    const isValid = enabledSince === usage.enabledSince;
+    return {
+      ...own,
+      note: isValid ? note : marked.note,
+      hasHold: true,
+      isUntouched: isUntouched && own.pages === null,
+    };
+  }
+
   /** Records that a deployment, and not an operator, owns the state of a backend. */
-  hold(usage: BackendUsage, note: Note, isUntouched?: boolean): Promise<void>;
-  endHold(target: string): Promise<void>;
+  hold(usage: BackendUsage, note: Note, isUntouched = false): Promise<void> {
+    const hold = { enabledSince: usage.enabledSince, ...note, isUntouched };
+    return this.#write(targetOfUsage(usage), { hold, ...(note.failed !== '' && { release: 'rejected' }) });
+  }
+
+  async endHold(target: string): Promise<void> {
+    await this.#write(target, { hold: null }).catch(nullOn('NOT_FOUND'));
+    await this.#markers.endHold(target);
+  }
+
   /** `pages` is how the previous release served the pages of the backend. */
-  setNew(target: string, pages: string): Promise<void>;
-  setPrevious(target: string): Promise<void>;
+  setNew(target: string, pages: string): Promise<void> {
+    return this.#write(target, { release: 'new', pages });
+  }
+
+  async setPrevious(target: string): Promise<void> {
+    await this.#write(target, { release: 'previous' });
+    await this.#markers.setPrevious(target);
+  }
+
   /** After a success, the release of the `deployed` targets is the one that the next deployment compares with. */
-  end(outcome: Outcome, deployed: readonly string[]): Promise<void>;
+  async end(outcome: Outcome, deployed: readonly string[]): Promise<void> {
+    const body = { ...outcome, reason: shortReason(outcome.reason) };
+    await this.#client.call('POST /v1/deployments/:id/end', { params: { id: this.#id ?? 0 }, body, ...FAILOVER });
+    await this.#markers.end(outcome, deployed);
+  }
+
+  async #write(target: string, fields: Partial<Pick<BackendRelease, 'release' | 'pages'>> & { hold?: object | null }) {
+    // The key keeps a suspended node from applying its copy of the request after later ones.
+    const call = {
+      params: backendParams(target),
+      body: { deployment: this.#id, ...fields },
+      idempotencyKey: randomUUID(),
+    };
+    await this.#client.call('PATCH /v1/pools/:pool/backends/:name/release', { ...call, ...FAILOVER });
+  }
 }

@@ -1,11 +1,11 @@
 /** Tests when a deployment rejects a release, and which servers then leave service, against a model of the API. */
 import { describe, expect, it } from 'vitest';
 import { breakPages, deploy } from '../../../testing/model-deployment.ts';
-import { LEDGERS, type ModelBackend, PoolModel } from '../../../testing/pool-model.ts';
+import { type ModelBackend, PoolModel } from '../../../testing/pool-model.ts';
 
-describe.each(LEDGERS)('probes, with the ledger in %s', (ledger) => {
+describe('probes', () => {
   it('never takes out a second server for a broken release, and continues with an accepted change', async () => {
-    const model = await PoolModel.start(ledger, 'web/a web/b');
+    const model = await PoolModel.start('web/a web/b');
     const command = (server: ModelBackend): void => void (server.status = 404);
     const rejected = { error: expect.stringContaining('--accept /'), during: ['a: web/a'], after: 'web/a' };
     expect(await deploy(model, { command })).toMatchObject(rejected);
@@ -14,7 +14,7 @@ describe.each(LEDGERS)('probes, with the ledger in %s', (ledger) => {
   });
 
   it("keeps a pool's only server enabled, and does not take its broken release as the next baseline", async () => {
-    const model = await PoolModel.start(ledger, 'web/a');
+    const model = await PoolModel.start('web/a');
     const broken = { minInService: 0, command: (server: ModelBackend): void => void (server.status = 404) };
     const rejected = { error: expect.stringContaining('web/a stays enabled'), after: '' };
     expect(await deploy(model, broken)).toMatchObject(rejected);
@@ -22,7 +22,7 @@ describe.each(LEDGERS)('probes, with the ledger in %s', (ledger) => {
   });
 
   it('continues if the old servers now fail a page too, and deploys a fix to a pool that is down', async () => {
-    const model = await PoolModel.start(ledger, 'web/a web/b');
+    const model = await PoolModel.start('web/a web/b');
     const failAll = (): void => model.backends.forEach((backend) => (backend.status = 500));
     expect(await deploy(model, { command: failAll, timeout: 10_000 })).toMatchObject({ error: null, after: '' });
     for (const backend of model.backends) backend.verdict = 'down';
@@ -35,7 +35,7 @@ describe.each(LEDGERS)('probes, with the ledger in %s', (ledger) => {
   });
 
   it('never enables a server that fails its check after the command', async () => {
-    const model = await PoolModel.start(ledger, 'web/a web/b');
+    const model = await PoolModel.start('web/a web/b');
     const result = await deploy(model, { command: (server) => void (server.verdict = 'down') });
     const error = expect.stringContaining('the check of pool web fails');
     expect(result).toMatchObject({ error, during: ['a: web/a'], after: 'web/a' });
@@ -43,7 +43,7 @@ describe.each(LEDGERS)('probes, with the ledger in %s', (ledger) => {
   });
 
   it('does not excuse a broken page because a deployed server fails it too', async () => {
-    const model = await PoolModel.start(ledger, 'web/a web/b');
+    const model = await PoolModel.start('web/a web/b');
     const command = ({ id }: ModelBackend): void => {
       if (id === 'b') for (const backend of model.backends) backend.status = 500;
     };
@@ -51,9 +51,9 @@ describe.each(LEDGERS)('probes, with the ledger in %s', (ledger) => {
   });
 });
 
-describe.each(LEDGERS)('real requests, with the ledger in %s', (ledger) => {
+describe('real requests', () => {
   it.each(['down', 'ejected'] as const)('stops if a server that it has deployed is %s', async (verdict) => {
-    const model = await PoolModel.start(ledger, 'web/a web/b web/c');
+    const model = await PoolModel.start('web/a web/b web/c');
     const command = ({ id }: ModelBackend): void => void (id === 'b' && (model.get('web/a').verdict = verdict));
     expect(await deploy(model, { command })).toMatchObject({
       error: expect.stringContaining('web/a has failed since its deployment'),
@@ -63,7 +63,7 @@ describe.each(LEDGERS)('real requests, with the ledger in %s', (ledger) => {
   });
 
   it('demands real requests from a server whose release they have failed before', async () => {
-    const model = await PoolModel.start(ledger, 'web/a web/b web/c');
+    const model = await PoolModel.start('web/a web/b web/c');
     const eject = ({ id }: ModelBackend): void => void (id === 'b' && (model.get('web/a').verdict = 'ejected'));
     await deploy(model, { command: eject });
     model.get('web/a').verdict = 'up';
@@ -73,7 +73,7 @@ describe.each(LEDGERS)('real requests, with the ledger in %s', (ledger) => {
   });
 
   it('restores the last old server if its sessions fail on the deployed one', async () => {
-    const model = await PoolModel.start(ledger, 'web/a web/b');
+    const model = await PoolModel.start('web/a web/b');
     model.load = ({ id }) => {
       const hasMoved = model.get('web/b').state === 'maintenance';
       return id === 'a' ? { 'server-error': hasMoved ? 3 : 0 } : { success: hasMoved ? 0 : 10 };
@@ -83,7 +83,7 @@ describe.each(LEDGERS)('real requests, with the ledger in %s', (ledger) => {
   });
 
   it('keeps the last old server if the release crashes after it has served well', async () => {
-    const model = await PoolModel.start(ledger, 'web/a web/b');
+    const model = await PoolModel.start('web/a web/b');
     let servedCount = 0;
     model.load = (backend) => {
       if (backend.id === 'a' && backend.enabledSince > 0 && ++servedCount > 10) backend.verdict = 'down';
@@ -94,7 +94,7 @@ describe.each(LEDGERS)('real requests, with the ledger in %s', (ledger) => {
   });
 
   it('keeps the last old server for --watch, although the release has already served enough requests', async () => {
-    const model = await PoolModel.start(ledger, 'web/a web/b');
+    const model = await PoolModel.start('web/a web/b');
     const commandsAtMs: number[] = [];
     model.load = () => ({ success: 10 });
     const command = (): void => void commandsAtMs.push(performance.now());
@@ -103,35 +103,35 @@ describe.each(LEDGERS)('real requests, with the ledger in %s', (ledger) => {
   });
 
   it('rejects a release that fails real requests on the last server, which no further step follows', async () => {
-    const model = await PoolModel.start(ledger, 'web/a web/b');
+    const model = await PoolModel.start('web/a web/b');
     model.load = ({ id, enabledSince }) => (id === 'b' && enabledSince > 0 ? { 'server-error': 30 } : { success: 30 });
     const error = expect.stringContaining('requests to b failed');
     expect(await deploy(model, { watch: 0 })).toMatchObject({ error, during: { length: 2 }, after: 'web/b' });
   });
 });
 
-describe.each(LEDGERS)('the rest of a rejected release, with the ledger in %s', (ledger) => {
+describe('the rest of a rejected release', () => {
   const breakAt =
     (id: string) =>
     (server: ModelBackend): void =>
       void (server.id === id && breakPages(server));
 
   it('leaves with the worse server if half of the pool remains, and returns with a fix', async () => {
-    const model = await PoolModel.start(ledger, 'web/a web/b web/c web/d');
+    const model = await PoolModel.start('web/a web/b web/c web/d');
     const error = expect.stringContaining('In maintenance: web/b, web/a.');
     expect(await deploy(model, { command: breakAt('b') })).toMatchObject({ error, after: 'web/a web/b' });
     const fixed = await deploy(model, { command: (server) => void (server.status = 200) });
     expect(fixed).toMatchObject({ error: null, after: '' });
     expect(fixed.during).toEqual(['a: web/a web/b', 'b: web/b', 'c: web/c', 'd: web/d']);
     expect(model.isClean).toBe(true);
-    expect(model.deployments).toEqual(ledger === 'log' ? ['rejected', 'deployed'] : []);
+    expect(model.deployments).toEqual(['rejected', 'deployed']);
   });
 
   it.each([
     ['less than half of the pool', 'c', 1, 'web/a, web/b stay'],
     ['less than --min-in-service', 'b', 3, 'web/a stays'],
   ])('stays and is named if %s would remain', async (_, id, minInService, staying) => {
-    const model = await PoolModel.start(ledger, 'web/a web/b web/c web/d');
+    const model = await PoolModel.start('web/a web/b web/c web/d');
     expect(await deploy(model, { command: breakAt(id), minInService })).toMatchObject({
       error: expect.stringContaining(`${staying} enabled with this release`),
       after: `web/${id}`,
@@ -139,7 +139,7 @@ describe.each(LEDGERS)('the rest of a rejected release, with the ledger in %s', 
   });
 
   it('stays if only one server does not come back', async () => {
-    const model = await PoolModel.start(ledger, 'web/a web/b web/c web/d');
+    const model = await PoolModel.start('web/a web/b web/c web/d');
     const command = (server: ModelBackend): void => void (server.id === 'b' && (server.verdict = 'down'));
     expect(await deploy(model, { command })).toMatchObject({
       error: expect.stringMatching(/^timed out/),

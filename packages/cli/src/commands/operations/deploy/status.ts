@@ -1,12 +1,10 @@
 /** `flotilla deploy --status` and `--forget`: shows the recent deployments of a pool, and ends their problem. */
-import { type BackendRelease, type Deployment, EXIT, oneLine } from '@flotilla/shared';
-import { CliError } from '../../../cli-error.ts';
-import { nullIfUnsupported } from '../../../client/index.ts';
+import { type BackendRelease, type Deployment, oneLine } from '@flotilla/shared';
 import type { ApiContext } from '../../../command-base/index.ts';
 import { FLOTILLA } from '../../../invocation.ts';
 import { backendName, type Column, localTime, remark, renderList, show, showDone } from '../../../output/index.ts';
-import { LeaseLedger } from './lease-ledger.ts';
-import { readReleases } from './log-ledger.ts';
+import { readReleases } from './ledger.ts';
+import { StoredMarkers } from './stored-markers.ts';
 
 const COLUMNS: readonly Column<Deployment>[] = [
   { title: 'started', get: ({ startedAt }) => localTime(startedAt) },
@@ -19,8 +17,7 @@ const COLUMNS: readonly Column<Deployment>[] = [
 ];
 
 export async function showStatus({ client, format }: ApiContext, pool: string): Promise<void> {
-  const value = await client.get('GET /v1/deployments', { query: { pool } }).catch(nullIfUnsupported);
-  if (value === null) throw new CliError(EXIT.unavailable, "this node's version keeps no record of deployments");
+  const value = await client.get('GET /v1/deployments', { query: { pool } });
   show(renderList(format, { value, rows: value.items, columns: COLUMNS }));
   if (format !== 'table') return;
   const [latest] = value.items;
@@ -40,9 +37,9 @@ If you have repaired the servers by hand, enable them, and run: ${FLOTILLA} depl
 export async function forget({ client, format }: ApiContext, pool: string): Promise<void> {
   const { body } = await client.call('POST /v1/pools/:name/releases/forget', { params: { name: pool } });
   const { items } = await client.get('GET /v1/health', { query: { pool } });
-  const leases = new LeaseLedger(client);
-  const marked = await leases.listed(items.map(({ backend }) => `${pool}/${backend}`));
-  for (const target of marked) await Promise.all([leases.endHold(target), leases.setPrevious(target)]);
+  const markers = new StoredMarkers(client);
+  const marked = await markers.listed(items.map(({ backend }) => `${pool}/${backend}`));
+  for (const target of marked) await Promise.all([markers.endHold(target), markers.setPrevious(target)]);
   const changed = body.changed || marked.size > 0;
   const sentence = changed
     ? `the servers of pool ${pool} now count as having the previous release`

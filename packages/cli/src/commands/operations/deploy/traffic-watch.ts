@@ -68,7 +68,7 @@ export class TrafficWatch {
     const { client } = this.#context;
     const current = client.get('GET /v1/traffic', FAILOVER);
     const readPool = async ([name, traffic]: [string, PoolTraffic]): Promise<void> => {
-      const call = { params: { name }, skipsNotFound: true, ...FAILOVER };
+      const call = { params: { name }, ...FAILOVER };
       const [outcomes, { backends }] = await Promise.all([
         unlessGone(client.get('GET /v1/pools/:name/outcomes', call)),
         current,
@@ -77,7 +77,7 @@ export class TrafficWatch {
       const isUncounted = missing.length === (outcomes?.nodes.length ?? 0);
       this.#uncounted[isUncounted ? 'add' : 'delete'](name);
       this.#incomplete[isUncounted || missing.length > 0 ? 'add' : 'delete'](name);
-      if (outcomes === null) return void this.#unproven.add('real requests were not compared: the node is too old');
+      if (outcomes === null) return void this.#unproven.add('real requests were not compared: the pool is gone');
       if (traffic.renewed.size > 0)
         for (const { id } of missing)
           this.#unproven.add(`${id} has not reported all its requests: it is old or was down`);

@@ -7,8 +7,8 @@ import { Deadline, poll } from '../../../wait.ts';
 import type { BackendControl } from '../backend-state.ts';
 import { type DeployContext, settleAll } from './context.ts';
 import type { Inventory } from './inventory.ts';
-import { LeaseLedger, MARKER_TTL_MS } from './lease-ledger.ts';
-import type { Ledger, Note } from './ledger.ts';
+import type { Ledger } from './ledger.ts';
+import type { Note } from './ledger-types.ts';
 import { addressOf, type Backend, backendsOf, findAgain, findReplacement, targetOf } from './servers.ts';
 
 /** How long an untouched server may take to pass its check again. */
@@ -62,7 +62,6 @@ export class Turn {
   readonly #held = new Map<string, Member>();
   /** The targets whose release this turn has recorded. */
   readonly recorded = new Set<string>();
-  readonly #markerExpiry = new Deadline(MARKER_TTL_MS);
 
   private constructor(context: TurnContext, control: BackendControl, members: readonly [Member, ...Member[]]) {
     this.#context = context;
@@ -208,8 +207,7 @@ export class Turn {
         this.#held.delete(target);
         continue;
       }
-      // A cluster with older nodes would use the backend without a check.
-      const isOut = leaves && (inventory.othersInService(usage) > 0 || (!member.passesCheck && !usage.checkedOnReturn));
+      const isOut = leaves && inventory.othersInService(usage) > 0;
       const note = { wasDraining: member.returnsTo === 'draining', failed };
       if (isOut) await ledger.hold(usage, note);
       await this.#control.setState(target, isOut ? 'maintenance' : member.returnsTo);
@@ -221,14 +219,14 @@ export class Turn {
     }
   }
 
-  /** `drain` and `maintenance` end the hold, because the operator then owns the state. Older nodes let it expire. */
+  /** `drain` and `maintenance` end the hold, because the operator then owns the state. */
   async #owns(usage: BackendUsage): Promise<boolean> {
     const target = targetOf({ pool: usage.pool, id: usage.backend });
     if (!this.#held.has(target)) return false;
     const { note, hasHold } = await this.#context.ledger.read(usage);
-    // In a cluster with older nodes, a backend that DNS has listed again no longer matches the time in its hold.
+    // A backend that DNS has listed again may no longer match the time in its hold.
     if (this.#context.inventory.pool(usage.pool).discover && hasHold) return true;
-    return note !== null || (this.#context.ledger instanceof LeaseLedger && this.#markerExpiry.hasPassed);
+    return note !== null;
   }
 
   #isFromDns({ backend }: Member): boolean {

@@ -49,18 +49,12 @@ export async function update(run: Run, turn: Turn): Promise<void> {
     run.checkpoint();
     throw failure(`the command exited with ${code} for ${target}, which stays in maintenance`);
   }
-  const deadline = new Deadline(run.options.timeout + staleVerdictMs(run, turn));
+  const deadline = new Deadline(run.options.timeout);
   // Discovery may drop or replace the server until it is in service.
   for (let isBack = false; !isBack; ) {
     await examine(run, turn, deadline);
     isBack = await bringBack(run, turn);
   }
-}
-
-/** In a cluster with older nodes, a verdict from before the command remains valid for this long. */
-function staleVerdictMs({ inventory, pool }: Run, { members }: Turn): number {
-  const { protocol, intervalMs, timeoutMs, unhealthyAfter } = inventory.pool(pool).health;
-  return members[0].before.checkedOnReturn || protocol === 'none' ? 0 : (intervalMs + timeoutMs) * unhealthyAfter;
 }
 
 async function examine(run: Run, turn: Turn, deadline: Deadline): Promise<void> {

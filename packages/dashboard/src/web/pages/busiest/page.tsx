@@ -33,7 +33,7 @@ export function BusiestPage() {
 }
 
 function Tables({ data, host }: { data: Busiest; host: string }) {
-  const { gateways = [] } = data;
+  const { gateways } = data;
   const period = `the last ${duration(data.windowMs)}`;
   if (data.clients.length === 0)
     return (

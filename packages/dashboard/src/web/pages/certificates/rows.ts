@@ -5,7 +5,7 @@ import { compareNames, count } from '../../ui/format.ts';
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
 const DAY_MS = 24 * HOUR_MS;
-/** The period of the warnings about a node's own certificates, and about all certificates on an older node. */
+/** The period of the warnings about a node's own certificates. */
 const WARN_MS = 14 * DAY_MS;
 /** A certificate that was issued a moment ago must not look invalid if the browser's clock is behind. */
 const SKEW_MS = 5 * MINUTE_MS;

@@ -7,7 +7,7 @@ import { href } from '../../shell/location.ts';
 import { count, latency } from '../../ui/format.ts';
 import { Time } from '../../ui/labels.tsx';
 import { Facts } from '../../ui/page.tsx';
-import { explanationOf, outcomeNameOf } from './reasons.ts';
+import { explanationOf } from './reasons.ts';
 
 const PHASES = [
   ['queueMs', 'Filters and queue'],
@@ -62,7 +62,7 @@ function Timing({ access }: { access: AccessRecord }) {
 export function Details({ failure: { node, time, access } }: { failure: FailedRequest }) {
   const { listener, status, reason, pool = '', backend = '', attempts = 0, durationMs, bytesIn, bytesOut } = access;
   const { meaning, advice } = explanationOf(access);
-  const outcome = outcomeNameOf(access);
+  const { outcome } = access;
   const facts = {
     Request: clientText(requestText(access)),
     Status: (

@@ -6,7 +6,6 @@ import { latency } from '../../ui/format.ts';
 import { Time } from '../../ui/labels.tsx';
 import { type Column, Table } from '../../ui/table.tsx';
 import { requestText } from './details.tsx';
-import { outcomeNameOf } from './reasons.ts';
 
 export interface Row extends FailedRequest {
   readonly id: string;
@@ -29,7 +28,7 @@ const COLUMNS: readonly Column<Row>[] = [
     title: 'Status',
     cell: ({ access }) => (
       <>
-        {access.status !== 0 && <strong class="bad num">{access.status}</strong>} {outcomeNameOf(access)}
+        {access.status !== 0 && <strong class="bad num">{access.status}</strong>} {access.outcome}
         {access.retried === true && <span class="quiet"> (retried)</span>}
       </>
     ),

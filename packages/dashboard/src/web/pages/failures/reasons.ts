@@ -7,12 +7,6 @@ const UNKNOWN = {
   advice: 'Look up the reason in the reference or the plug-in.',
 };
 
-/** Nodes of older versions report no outcome, and keep only responses with a status of 500 or more. */
-export function outcomeNameOf({ outcome, reason, backend = '' }: AccessRecord): string {
-  return outcome ?? (reason || (backend === '' ? 'configured-error' : 'server-error'));
-}
-
-export function explanationOf(access: AccessRecord): Pick<OutcomeDefinition, 'meaning' | 'advice'> {
-  const name = outcomeNameOf(access);
-  return isOutcomeName(name) ? OUTCOMES[name] : UNKNOWN;
+export function explanationOf({ outcome }: AccessRecord): Pick<OutcomeDefinition, 'meaning' | 'advice'> {
+  return isOutcomeName(outcome) ? OUTCOMES[outcome] : UNKNOWN;
 }

@@ -1,20 +1,13 @@
-/**
- * The ledger of versions up to 0.7.0, which keeps its facts as text in leases. It is written below feature level 10, and
- * read at any level.
- */
+/** Reads and removes the facts of an unfinished deployment that stored data has as text in leases. Nothing writes them. */
 import { type BackendUsage, deployMarker, RELEASE_RECORD, WAS_DRAINING } from '@flotilla/shared';
 import { deployLeaseName } from '@flotilla/shared/runtime';
 import type { ApiClient } from '../../../client/index.ts';
 import { FAILOVER } from '../../../limits.ts';
-import { isHeld } from '../held-lock.ts';
 import { settleAll } from './context.ts';
-import type { Entry, Ledger, Note, Outcome } from './ledger.ts';
+import type { Entry, Outcome } from './ledger-types.ts';
 import { findLease } from './locks.ts';
 import { targetOfUsage } from './servers.ts';
 
-/** The longest lease that the API grants. The leader renews markers and release records while they apply. */
-export const MARKER_TTL_MS = 3_600_000;
-const HOLDER_MAX_CHARS = 200;
 const NEW_RELEASE = `${RELEASE_RECORD}new`;
 
 const recordName = (target: string): string => deployLeaseName(target, RELEASE_RECORD);
@@ -24,7 +17,7 @@ const valueOf = (details: readonly string[], name: string): string =>
   details.find((text) => text.startsWith(`${name} `))?.split(' ')[1] ?? '';
 
 /** A backend can have two leases: a marker for its hold, and a record of its release. */
-export class LeaseLedger implements Ledger {
+export class StoredMarkers {
   readonly #client: ApiClient;
 
   constructor(client: ApiClient) {
@@ -50,19 +43,8 @@ export class LeaseLedger implements Ledger {
     };
   }
 
-  async hold(usage: BackendUsage, { wasDraining, failed }: Note, isUntouched = false): Promise<void> {
-    const target = targetOfUsage(usage);
-    if (isUntouched) await this.#write(recordName(target), [previousRelease(usage)]);
-    const details = [deployMarker(usage.enabledSince), wasDraining && WAS_DRAINING, failed && `failed ${failed}`];
-    await this.#write(deployLeaseName(target), details);
-  }
-
   endHold(target: string): Promise<void> {
     return this.#clear(deployLeaseName(target));
-  }
-
-  setNew(target: string, pages: string): Promise<void> {
-    return this.#write(recordName(target), [NEW_RELEASE, pages && `pages ${pages}`]);
   }
 
   setPrevious(target: string): Promise<void> {
@@ -82,22 +64,5 @@ export class LeaseLedger implements Ledger {
       query: { token: lease.token },
       ...FAILOVER,
     });
-  }
-
-  async #write(name: string, details: readonly (string | false)[]): Promise<void> {
-    const call = { params: { name }, ...FAILOVER };
-    const holder = details.filter(Boolean).join('; ').slice(0, HOLDER_MAX_CHARS);
-    const lease = await findLease(this.#client, name);
-    if (lease?.holder === holder) {
-      await this.#client.call('PUT /v1/leases/:name', { ...call, body: { token: lease.token } });
-      return;
-    }
-    if (lease !== undefined) await this.#clear(name);
-    await this.#client
-      .call('POST /v1/leases/:name', { ...call, body: { holder, ttlMs: MARKER_TTL_MS } })
-      .catch((error: unknown) => {
-        // After a failover, the request conflicts with its own first attempt.
-        if (!isHeld(error)) throw error;
-      });
   }
 }

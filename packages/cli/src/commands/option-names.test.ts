@@ -1,28 +1,7 @@
-/** Tests that the released names of renamed options keep their meaning, and that no command introduces them again. */
+/** Tests that all commands use the same options for the same purposes. */
 import type { Command } from 'commander';
 import { expect, it } from 'vitest';
 import { buildProgram } from '../program.ts';
-
-/** Returns the options that the command's action would receive. */
-function parse(line: string): Record<string, unknown> {
-  const [name, ...args] = line.split(' ');
-  const command = buildProgram().commands.find((candidate) => candidate.name() === name)!;
-  command.parseOptions(args);
-  return command.opts();
-}
-
-it.each([
-  ['demo --data d --port-shift 7', 'demo --data-dir d --port-offset 7', { dataDir: 'd', portOffset: 7 }],
-  ['log --data=d --last 3 --json', 'log --data-dir d --limit 3 -o json', { dataDir: 'd', limit: 3, output: 'json' }],
-  ['recover --data d', 'recover --data-dir d', { dataDir: 'd' }],
-  ['restore --data d', 'restore --data-dir d', { dataDir: 'd' }],
-  ['explain --client-ip ::1', 'explain --client ::1', { client: '::1' }],
-  ['trace --minutes 2', 'trace --duration 2m', { duration: 120_000 }],
-  ['trace', 'trace --minutes 5', { duration: 300_000 }],
-])('reads "%s" like "%s"', (old, current, options) => {
-  expect(parse(old)).toMatchObject(options);
-  expect(parse(current)).toMatchObject(options);
-});
 
 it.each(['log', 'recover'])('requires a data directory for %s', async (name) => {
   const program = buildProgram();
