@@ -3,6 +3,15 @@
  * step in the changelog.
  */
 export const INTENDED_CHANGES: readonly string[] = [
+  'commands: flotilla demo --data: was removed',
+  'commands: flotilla demo --port-shift: was removed',
+  'commands: flotilla explain --client-ip: was removed',
+  'commands: flotilla log --data: was removed',
+  'commands: flotilla log --json: was removed',
+  'commands: flotilla log --last: was removed',
+  'commands: flotilla recover --data: was removed',
+  'commands: flotilla restore --data: was removed',
+  'commands: flotilla trace --minutes: was removed',
   'settings: --drain-ms: default 4000 → 20000',
   'settings: FLOTILLA_DRAIN_MS: default 4000 → 20000',
   'settings: drainMs: default 4000 → 20000',
