@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { type Backup, captureBackup, ClusterStateMachine } from '@flotilla/controlplane/state';
 import { LevelStorage } from '@flotilla/raft';
+import { FLOOR } from '@flotilla/shared';
 import { waitFor } from '@flotilla/shared/testing';
 import { BUILT_IN, idsOf, type Kind, kindsOf, networkOf, NEVER } from '../compatibility/data/kinds.ts';
 import { extractRecording, readLists, type Reported } from '../compatibility/data/recording.ts';
@@ -80,7 +81,7 @@ describe.each(Object.values(RELEASES))('the recording of $version', (release) =>
     await using cluster = await prepare(kind);
     const reported = extractRecording(release, kind, cluster.directory);
     await database?.writeItems(JSON.parse(readFileSync(join(cluster.directory, `${kind.name}.json`), 'utf8')));
-    await start(cluster, reported, database?.env);
+    await start(cluster, release, reported, database?.env);
     for (const { id, call } of cluster.nodes)
       expect(await readStoredState(call, reported.state), id).toMatchObject(reported.state);
     const node = cluster.node('n1');
@@ -101,7 +102,7 @@ describe.each(Object.values(RELEASES))('the recording of $version', (release) =>
       env,
     });
     expect(code, stderr).toBe(0);
-    await start(cluster, reported);
+    await start(cluster, release, reported);
     const node = cluster.node('n1');
     expect(await readStoredState(node.call, reported.state)).toMatchObject({ ...reported.state, drains: [] });
     expect(await readLists(node.call)).toMatchObject(without(VOLATILE_IN_RESTORE, reported.lists));
@@ -168,16 +169,22 @@ function prepare(kind: Kind): Promise<Cluster> {
   });
 }
 
-/** Starts the nodes at the time of the recording, and waits until they have raised the feature level. */
-async function start({ nodes }: Cluster, { timeMs }: Reported, env: object = {}): Promise<void> {
+/**
+ * Starts the nodes at the time of the recording, and waits until they have raised the feature level. Below the floor,
+ * a majority must do that alone.
+ */
+async function start({ nodes }: Cluster, { level }: Release, { timeMs }: Reported, env: object = {}): Promise<void> {
   const clock = {
     NODE_OPTIONS: `${process.env['NODE_OPTIONS'] ?? ''} --import=${CLOCK.href}`,
     FLOTILLA_TEST_CLOCK_OFFSET_MS: String(timeMs - Date.now()),
   };
-  for (const node of nodes) node.process.start({ ...env, ...clock });
-  for (const { id, call } of nodes) {
-    const isRaised = async () => (await call('GET', '/v1/upgrade')).body.featureLevel === CURRENT_FEATURE_LEVEL;
-    await waitFor(`feature level ${CURRENT_FEATURE_LEVEL} on ${id}`, isRaised, POLL);
+  const firstCount = level < FLOOR.level ? Math.floor(nodes.length / 2) + 1 : nodes.length;
+  for (const group of [nodes.slice(0, firstCount), nodes.slice(firstCount)]) {
+    for (const node of group) node.process.start({ ...env, ...clock });
+    for (const { id, call } of group) {
+      const isRaised = async () => (await call('GET', '/v1/upgrade')).body.featureLevel === CURRENT_FEATURE_LEVEL;
+      await waitFor(`feature level ${CURRENT_FEATURE_LEVEL} on ${id}`, isRaised, POLL);
+    }
   }
 }
 

@@ -65,7 +65,6 @@ beforeAll(async () => {
   cluster = new TestCluster({ tokens: TOKENS });
   [node] = (await cluster.start(1)) as [TestNode];
   await node.whenReady();
-  await node.whenLevelRaised({ authorization: 'Bearer token-of-admin' });
 });
 afterAll(() => cluster.close());
 

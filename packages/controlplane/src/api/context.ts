@@ -67,6 +67,8 @@ export interface ApiContext {
   recentLoad(): RecentLoad | null;
   /** A digest of this node's own problems, or undefined while it starts. */
   problemsDigest(): string | undefined;
+  /** The feature level of the cluster, or 0 until the state is complete. */
+  featureLevel(): number;
   /** Stops all threads of this node, and then restarts them or exits the process. */
   end(how: 'restart' | 'stop'): void;
   /** Encrypts private keys before they are proposed. */

@@ -90,7 +90,6 @@ it('hides the value of a learned cookie behind an alias that also identifies the
   const pools = [{ name: 'app', affinity, health: { protocol: 'none' }, backends }];
   const node = await start({ seedConfig: { pools } });
   await waitFor('the pool', () => node.thread.snapshot?.pools.length === 1);
-  await node.whenLevelRaised();
   const seen: string[] = [];
   const request = async (path: string, method = 'GET') => {
     const response = await node.request(path, { method });

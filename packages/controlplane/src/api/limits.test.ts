@@ -16,7 +16,6 @@ beforeAll(async () => {
   });
   [node] = (await cluster.start(1)) as [TestNode];
   await node.whenReady();
-  await node.whenLevelRaised({ authorization: 'Bearer alpha' });
 });
 afterAll(() => cluster.close());
 

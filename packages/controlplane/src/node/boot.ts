@@ -34,6 +34,7 @@ import {
 import type { Successor } from '../recovery/successor.ts';
 import { ClusterStateMachine } from '../state-machine/index.ts';
 import { firstContacts } from './first-contacts.ts';
+import { checkBeforeStart } from './gate/index.ts';
 import type { PlaintextPolicy } from './plaintext-policy.ts';
 import { type MemberQueries, serveMemberQueries } from './member-queries.ts';
 import { prepareDataDirectory, rejectExternalStoreData, reportDataOfOtherNode, withCommitted } from './stored-data.ts';
@@ -128,6 +129,7 @@ export class Boot {
     const storage = (this.#storage = new LevelStorage({ directory, memoryBytes: ownMemoryBytes() }));
     const recovered = await storage.open();
     this.unformed = recovered.identity === null;
+    await checkBeforeStart(settings, storage, recovered);
     // Wait for the proxy threads before listening: once peers learn this node's cluster ID, they expect a working
     // member.
     const activeIndex = this.unformed ? 0 : await this.#options.activeIndex();

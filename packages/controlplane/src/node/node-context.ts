@@ -9,6 +9,7 @@ import { nodeTlsOf, type TlsFor } from '../rpc/node-tls.ts';
 import { memberCaller } from '../rpc/peer-client.ts';
 import { PeerLinks } from '../rpc/peer-links.ts';
 import type { Sealing } from '../secrets/seal-draft.ts';
+import { clusterLevel } from '../state-machine/index.ts';
 import { supportedLevel } from '../state/held-version.ts';
 import type { EventList } from '../views/events.ts';
 import type { NodeServices } from './feature.ts';
@@ -53,6 +54,7 @@ export function createNodeServices(options: NodeContextOptions): NodeServices {
     metrics: () => scrape.text(gate.member, status.traffic()),
     loads: () => scrape.loads(gate.member),
     recentLoad: () => features().flatMap((feature) => feature.recentLoad?.() ?? [])[0] ?? null,
+    featureLevel: () => (gate.member === null ? 0 : clusterLevel(gate.member.host.state)),
     problemsDigest: () => features().flatMap((feature) => feature.problemsDigest?.() ?? [])[0],
     callMember,
     end: (how) => links.onEnd?.(how),

@@ -3,19 +3,17 @@
  * threads are fakes that only acknowledge updates.
  */
 import { createHash } from 'node:crypto';
-import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { request as httpRequest } from 'node:http';
 import { request as httpsRequest } from 'node:https';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { BACKEND_SLOTS_MAX, type ControlMemory } from '@flotilla/shared';
+import { BACKEND_SLOTS_MAX, type ControlMemory, FEATURE_LEVEL, FLOOR } from '@flotilla/shared';
 import { createLineLogger } from '@flotilla/shared/runtime';
 import { FatalError, freePorts, NodeLog, waitFor } from '@flotilla/shared/testing';
 import { startControl } from '../control.ts';
-import { FEATURE_LEVEL } from '../limits.ts';
 import type { ApiRole, ApiToken, ControlHandle, ControlLinks, ControlSettings } from '../ports.ts';
 import { restoreInto } from '../recovery/restore.ts';
-import { FIRST_LEVEL } from '../state/feature-level.ts';
 import { type Backup, captureBackup, type ReadonlyState } from '../state-machine/index.ts';
 import { TestProxyThread } from './proxy-thread.ts';
 
@@ -52,13 +50,9 @@ export class TestNode {
   ended: 'restart' | 'stop' | null = null;
   handle: ControlHandle | null = null;
   readonly #links: TestLinks;
-  /** True for an initial member of a new cluster, until the cluster is known to have raised its feature level. */
-  #awaitsLevel: boolean;
 
   constructor(settings: ControlSettings, links: TestLinks = {}) {
     this.settings = settings;
-    const isFounder = settings.join === null && !existsSync(settings.dataDir);
-    this.#awaitsLevel = isFounder && settings.featureLevel !== FIRST_LEVEL;
     this.#links = links;
     this.thread = new TestProxyThread(0);
   }
@@ -113,27 +107,23 @@ export class TestNode {
     });
   }
 
-  /** In a new cluster, this includes `whenLevelRaised`. If the API requires a token, the test has to call that itself. */
-  async whenReady(): Promise<TestResponse> {
-    const ready = await waitFor(`${this.settings.nodeId} ready`, async () => {
+  whenReady(): Promise<TestResponse> {
+    return waitFor(`${this.settings.nodeId} ready`, async () => {
       if (this.fatal !== null) throw new FatalError(this.fatal);
       const response = await this.request('/ready');
       // Check `operational`, because a node without listeners is never ready for traffic.
       if (response.body?.operational !== true) throw new Error(response.text);
       return response;
     });
-    if (this.#awaitsLevel && this.settings.tokens.length === 0) await this.whenLevelRaised();
-    return ready;
   }
 
-  /** A new cluster raises its feature level shortly after it is ready, which adds fields to the configuration. */
+  /** Waits until an upgrade has raised the cluster to the level of this node. */
   async whenLevelRaised(headers: Record<string, string> = {}): Promise<void> {
     const level = this.settings.featureLevel ?? FEATURE_LEVEL;
     await waitFor(`feature level ${level}`, async () => {
       const { text } = await this.request('/v1/audit?consistency=local', { headers });
       return text.includes(`feature level ${level}`);
     });
-    this.#awaitsLevel = false;
   }
 }
 
@@ -173,6 +163,7 @@ export class TestCluster {
       'a member',
       async () => (await node.request('/v1/backup', { headers })).body?.tables?.members.length === 1,
     );
+    await waitFor('the floor', async () => (await node.request('/ready?load=true')).body.featureLevel >= FLOOR.level);
     return node;
   }
 

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { MessageChannel, Worker } from 'node:worker_threads';
 import type { MessagePort } from 'node:worker_threads';
 import { allocateResources, releaseResources } from '@flotilla/native';
-import { EXIT, errorText } from '@flotilla/shared';
+import { EXIT, errorText, FEATURE_LEVEL } from '@flotilla/shared';
 import type {
   BufferSettings,
   ControlToSupervisor,
@@ -243,7 +243,13 @@ export class Supervisor {
       worker === null ? [] : [{ threadId, port: connect(worker) }],
     );
     const resources = allocateResources();
-    const data: ControlThreadData = { settings: this.#settings, memory: this.#memory, proxyPorts, resources };
+    const data: ControlThreadData = {
+      settings: this.#settings,
+      memory: this.#memory,
+      proxyPorts,
+      resources,
+      supervisorLevel: FEATURE_LEVEL,
+    };
     const worker = new Worker(this.#code.thread('control-thread'), {
       ...this.#code.threadOptions(),
       name: 'control',

@@ -10,6 +10,8 @@ type NewKey = 'otlpHeaders' | 'tlsFromSecret';
 export type ThreadSettings = Omit<NodeSettings, NewKey> & Partial<Pick<NodeSettings, NewKey>>;
 
 export interface ControlThreadData {
+  /** The feature level of the supervisor's code, which an upgrade in place does not replace. */
+  readonly supervisorLevel?: number;
   readonly settings: ThreadSettings;
   readonly memory: SharedMemory;
   /** Where the thread records the sockets of its health checks. */

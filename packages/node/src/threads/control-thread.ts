@@ -10,7 +10,7 @@ import { dashboardFiles } from '@flotilla/dashboard';
 import { explain, hostRoutes } from '@flotilla/dataplane/table';
 import { kubernetesProvider } from '@flotilla/kubernetes';
 import { threadResources } from '@flotilla/native';
-import { errorText, FlotillaError, nodejsFlaw } from '@flotilla/shared';
+import { errorText, EXIT, FlotillaError, nodejsFlaw } from '@flotilla/shared';
 import type { ControlToSupervisor } from '@flotilla/shared';
 import { createLogger } from '@flotilla/shared/runtime';
 import { NICENESS, setThreadNiceness } from '@flotilla/shared/thread-priority';
@@ -20,9 +20,19 @@ import { finishLoading } from './startup-memory.ts';
 import type { ControlThreadData, Inspection, ToControlThread } from './control-thread-data.ts';
 import { toControlSettings } from './control-settings.ts';
 import { exitCodeOf } from './exit-code.ts';
+import { oldSupervisorError } from './supervisor-age.ts';
 
 if (parentPort === null) throw new Error('control-thread.ts is started by the supervisor, as a worker thread');
 const supervisor = parentPort;
+const tooOld = oldSupervisorError(workerData as ControlThreadData);
+if (tooOld !== null) {
+  supervisor.postMessage({
+    type: 'fatal',
+    exitCode: EXIT.configuration,
+    message: tooOld,
+  } satisfies ControlToSupervisor);
+  process.exit();
+}
 const { settings, memory, proxyPorts, resources } = workerData as ControlThreadData;
 threadResources(resources);
 const externalLog = settings.store ? new (await import('./external-log.ts')).ExternalLog(settings.store) : null;

@@ -32,6 +32,7 @@ export const ReadySchema = object({
     ),
   ),
   problems: optional(string('Only with `load=true`: a digest of the problems that this node finds. Empty if none.')),
+  featureLevel: optional(integer('Only with `load=true`: the level of the cluster, or 0 while the node starts.')),
 });
 
 const CertificateAgeSchema = object({

@@ -87,7 +87,8 @@ function publicRoutes(app: FastifyInstance, context: ApiContext): void {
       if (!isPeer) return reply.send(view);
       // This route needs no token, so it must not have the problems themselves.
       const problems = context.problemsDigest();
-      return reply.send({ ...view, load: context.recentLoad(), ...(problems !== undefined && { problems }) });
+      const [load, featureLevel] = [context.recentLoad(), context.featureLevel()];
+      return reply.send({ ...view, load, featureLevel, ...(problems !== undefined && { problems }) });
     },
   });
 

@@ -24,7 +24,6 @@ beforeAll(async () => {
   cluster = new TestCluster({ seedConfig: parseYaml(LENIENT) });
   [node] = (await cluster.start(1)) as [TestNode];
   await waitFor('the initial configuration', async () => (await node.request('/v1/pools/plain')).status === 200);
-  await node.whenLevelRaised();
 });
 afterAll(() => cluster.close());
 

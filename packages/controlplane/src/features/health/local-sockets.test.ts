@@ -23,7 +23,6 @@ beforeAll(async () => {
   mkdirSync(inner);
   second = await cluster.join('n2', first, { socketDirs: [inner] });
   await second.whenReady();
-  await first.whenLevelRaised();
 });
 afterAll(async () => {
   await cluster.close();

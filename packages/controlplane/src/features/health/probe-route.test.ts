@@ -45,7 +45,6 @@ beforeAll(async () => {
   cluster = new TestCluster({ tokens: ROLES.map((role) => testToken(role, `token-of-${role}`)) }, { explain });
   [node] = (await cluster.start(1)) as [TestNode];
   await node.whenReady();
-  await node.whenLevelRaised(as('admin'));
   const backends = (port = http1, state = 'enabled') => [{ id: 'b1', address: `127.0.0.1:${port}`, state }];
   const health = { path: '/primary', port: agent, headers: { 'X-Check': 'only' } };
   const pools = [

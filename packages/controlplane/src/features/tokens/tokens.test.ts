@@ -98,7 +98,6 @@ it('does not turn into an admin after its revocation on a node that needs no tok
   onTestFinished(() => open.close());
   const [node] = (await open.start(1)) as [TestNode];
   await node.whenReady();
-  await node.whenLevelRaised();
   const { token, warnings } = await must(
     node.request('/v1/tokens', { method: 'POST', body: { name: 'ci', role: 'viewer' } }),
   );

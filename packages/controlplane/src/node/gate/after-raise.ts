@@ -4,9 +4,10 @@ import { logFailure } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import { clusterLevel } from '../../state-machine/index.ts';
 import type { MemberOptions } from '../member.ts';
+import { recordLevel } from './stored-level.ts';
 
 /** Calls `onRaised` too, also if the level has risen through a snapshot from another node. */
-export function snapshotAfterRaises(host: ClusterHost, { log }: MemberOptions, onRaised: () => void): void {
+export function snapshotAfterRaises(host: ClusterHost, { settings, log }: MemberOptions, onRaised: () => void): void {
   let knownLevel = 0;
   const saveSnapshot = async (): Promise<void> => {
     const raisedIndex = host.state.features.get('cluster')?.index ?? 0;
@@ -20,6 +21,7 @@ export function snapshotAfterRaises(host: ClusterHost, { log }: MemberOptions, o
     if (level === knownLevel || level < FLOOR.level) return;
     knownLevel = level;
     saveSnapshot().catch((error: unknown) => logFailure(log, error, 'cannot take a snapshot of the new feature level'));
+    recordLevel(settings.dataDir, level).catch((error: unknown) => logFailure(log, error, 'cannot record the level'));
     onRaised();
   });
 }

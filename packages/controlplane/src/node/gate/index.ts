@@ -4,18 +4,38 @@
  * All other code can therefore assume the floor. `host/floor.ts` keeps other commands out of the log meanwhile.
  */
 import { BELOW_FLOOR_TEXT, isBelowFloor } from '../../host/floor.ts';
+import { nodeTlsOf } from '../../rpc/node-tls.ts';
 import type { MemberHooks } from '../member-hooks.ts';
 import type { Member } from '../member.ts';
 import { snapshotAfterRaises } from './after-raise.ts';
 import { announceOwnLevel, raiseTask } from './raise.ts';
+import { refuseOldCluster } from './refusal.ts';
+
+export { checkBeforeStart } from './stored-level.ts';
 
 export function gateHooks(member: Member): MemberHooks {
   const { host, options } = member;
+  const { settings, log, onHalt } = options;
   snapshotAfterRaises(host, options, () => member.tasks.run());
+  const raise = raiseTask(host, log);
+  let admission: Promise<boolean> | undefined;
+  /** A node that started with an empty disk can check its cluster only after it has caught up. */
+  const checkCluster = async (): Promise<boolean> => {
+    try {
+      if (member.blank) await refuseOldCluster(host.state, settings, nodeTlsOf(settings));
+      return true;
+    } catch (error) {
+      onHalt(error);
+      return false;
+    }
+  };
+  const ifAdmitted = (task: () => Promise<void>) => async (): Promise<void> => {
+    if ((await (admission ??= checkCluster())) && isBelowFloor(host.state)) await task();
+  };
   return {
     belowFloor: {
-      nodeTask: () => announceOwnLevel(host, options),
-      leaderTask: { run: raiseTask(host, options.log) },
+      nodeTask: ifAdmitted(() => announceOwnLevel(host, options)),
+      leaderTask: { run: ifAdmitted(raise) },
     },
     onChange({ members }) {
       if (members.length > 0 && isBelowFloor(host.state)) member.leaderTasks.run();

@@ -20,7 +20,6 @@ export async function startSecured(count: number): Promise<{ cluster: TestCluste
   const nodes = await cluster.start(count);
   for (const node of nodes) {
     await node.whenReady();
-    await node.whenLevelRaised({ authorization: `Bearer ${ADMIN}` });
   }
   return { cluster, nodes };
 }
