@@ -45,7 +45,6 @@ describe.skipIf(!hasRelease(OLD.commit))(`a cluster of ${OLD.version}`, () => {
       // With two members, a write needs both.
       await start(n2, code);
       await cluster.request('PUT', '/v1/pools/kept', {});
-      const address = new URL(n1.api).host;
       const [api, raft] = await freePorts(2);
       const joining = new FlotillaProcess(['node'], {
         FLOTILLA_NODE_ID: 'n3',
@@ -56,11 +55,11 @@ describe.skipIf(!hasRelease(OLD.commit))(`a cluster of ${OLD.version}`, () => {
         // The old node has no TLS.
         FLOTILLA_TLS_FROM_SECRET: '1',
         FLOTILLA_PROXY_THREADS: '1',
-        FLOTILLA_JOIN: address,
+        FLOTILLA_JOIN: n1.api,
       });
       await using _ended = { [Symbol.asyncDispose]: async () => void (await joining.end()) };
       joining.start();
-      expect(await expectExit(joining, `${address} runs ${OLD.version}`)).toBe(EXIT.configuration);
+      expect(await expectExit(joining, `${n1.api} runs ${OLD.version}`)).toBe(EXIT.configuration);
       expect((await cluster.request('GET', '/v1/members')).items).toHaveLength(2);
 
       const steps = [
@@ -90,7 +89,7 @@ describe.skipIf(!hasRelease(OLD.commit))(`a cluster of ${OLD.version}`, () => {
 
       await start(n1, REPOSITORY);
       await waitFor('traffic', async () => (await fetch(`http://${n1.host}:${n1.webPort}/`)).ok, POLL);
-      expect(await n1.call('PUT', '/v1/pools/early', {})).toMatchObject({ status: 503 });
+      expect(await n1.call('PUT', '/v1/pools/early', { body: {} })).toMatchObject({ status: 503 });
       expect((await n1.call('GET', '/ready')).body.reasons).toContainEqual(expect.stringContaining('this version'));
       await start(n2, REPOSITORY);
       await waitForLevel(n1, CURRENT_FEATURE_LEVEL);

@@ -43,9 +43,7 @@ it('rejects tlsFromSecret without a cluster secret, or with a CA from a file', (
 it('accepts the version of a hold with its build metadata, but no unknown release', () => {
   const environment = { FLOTILLA_NODE_ID: 'n1', FLOTILLA_HOLD_UPGRADE: '0.5.0+075c7f3' };
   expect(resolveValid(environment).holdUpgrade).toBe('0.5.0');
-  expect(errorsOf({ FLOTILLA_HOLD_UPGRADE: '0.4.0+66862c3' })).toEqual([
-    expect.stringContaining('is not one of 0.5.0'),
-  ]);
+  expect(errorsOf({ FLOTILLA_HOLD_UPGRADE: '0.0.1+66862c3' })).toEqual([expect.stringContaining('is not one of')]);
 });
 
 it('turns off the backups and the backupCommand of the settings file with the directory "off"', () => {

@@ -9,8 +9,8 @@ import type { NodeTls } from '../../rpc/node-tls.ts';
 
 /** An unreachable member delays the start by this time. */
 const READY_TIMEOUT_MS = 2_000;
-/** A node builds its OpenAPI document on the first request. */
-const DOCUMENT_TIMEOUT_MS = 15_000;
+/** A node builds its OpenAPI document on the first request, at a low priority. */
+const DOCUMENT_TIMEOUT_MS = 60_000;
 
 export interface Peer {
   /** Null for the address in the setting `join`. */
