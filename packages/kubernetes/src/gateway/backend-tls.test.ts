@@ -5,7 +5,7 @@ import type { Manifest } from '../testing/objects.ts';
 import { gatewayApi } from '../testing/gateway.ts';
 import type { AncestorStatus } from './types.ts';
 
-const { gateway, route, backend, to, secret, translate, translateWith } = gatewayApi;
+const { gateway, route, backend, to, secret, translate } = gatewayApi;
 
 const configMap = (name: string, text: string, namespace = 'infra'): Manifest => ({
   kind: 'ConfigMap',

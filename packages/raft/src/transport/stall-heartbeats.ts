@@ -1,4 +1,4 @@
-/** The transport's interface to `heartbeat-thread.ts`. The thread starts when the first peer that supports it is up. */
+/** The transport's interface to `heartbeat-thread.ts`. The thread starts when the first peer is up. */
 import type { Socket } from 'node:net';
 import { Worker } from 'node:worker_threads';
 import type { ReplicaId } from '../core/types.ts';

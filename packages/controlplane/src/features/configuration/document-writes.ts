@@ -224,7 +224,7 @@ function treatApps(exchange: Exchange, keeper: AppKeeper, document: unknown) {
     'lacking',
     lacking.map((name) => ({ name, effects: ['would lose a host, a secret or a certificate'], needsDecision: true })),
   );
-  // `validate` and `diff` of earlier versions make dry runs of cluster files without `keep`.
+  // A dry run only reports such apps, and shows the plan in which they stay.
   const stays = staysApart || unclear.length > 0;
   const copies =
     isWhole || hasRead || base === revision ? [] : keeper.outdatedCopies(state, stays ? apps.document : document);

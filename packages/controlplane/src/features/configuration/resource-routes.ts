@@ -122,7 +122,7 @@ interface ResourceRoute {
   readonly path: ResourcePath;
   readonly parameters: TSchema;
   readonly schema: TSchema;
-  /** Omits the fields above the cluster's feature `level`, because the result may be written back through an older node. */
+  /** Omits the fields above the cluster's feature `level`, because the result may be written back through a node of the previous release. */
   readonly read: (
     state: ReadonlyState,
     ref: ResourceRef,

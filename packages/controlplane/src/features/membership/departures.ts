@@ -1,5 +1,5 @@
 /**
- * The leader's part in expiring, releasing and readmitting members, from feature level 7 on. Each decision is first
+ * The leader's part in expiring, releasing and readmitting members. Each decision is first
  * committed to the table of absent members, and the Raft configuration is then reconciled with that table. Only the
  * leader does so, one step at a time, so a removal cannot overtake a return, and the next leader can resume.
  */

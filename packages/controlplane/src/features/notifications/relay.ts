@@ -39,7 +39,7 @@ export class Relay {
     return result;
   }
 
-  /** Returns null if the node cannot be reached, or its version lacks the route. */
+  /** Returns null if the node cannot be reached. */
   #ask(node: string, urlSecret: string, id: string): Promise<SendResult | null> {
     return this.#call(node, { ...CALL, body: { urlSecret, id } }).then(
       (response) => response as ApiResponse<'POST /v1/notifications/relay'>,

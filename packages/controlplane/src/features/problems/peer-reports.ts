@@ -50,7 +50,7 @@ export class PeerReports {
     const view = this.#peers.latest(id);
     if (view === null) this.#set(peer, NO_PROBLEMS, NOT_POLLED);
     else if (!view.reachable) this.#set(peer, peer.report, 'the node is down or unreachable');
-    else if (view.problems === null) this.#set(peer, NO_PROBLEMS, 'it is starting, or its version reports no problems');
+    else if (view.problems === null) this.#set(peer, NO_PROBLEMS, 'it is starting');
     else if (view.problems === '') this.#set(peer, NO_PROBLEMS, null);
     else if (view.problems === peer.report.digest) this.#set(peer, peer.report, null);
     else if (caller !== AS_NODE || performance.now() >= peer.retryMs)

@@ -123,10 +123,9 @@ async function sourcesOf(context: TrafficContext, request: FastifyRequest, query
     .map((id) => {
       if (id === context.nodeId) return { id, error: null, series: context.series.store.read(query), remembered: null };
       const remembered = query.pool === undefined ? context.series.remembered(id, query.steps) : null;
-      const { response = null, error = 'down', code = null } = results.find((item) => item.id === id) ?? {};
+      const { response = null, error = 'down' } = results.find((item) => item.id === id) ?? {};
       const series = nodeSeries(response);
-      const reason = code === 'NOT_FOUND' ? 'its version has no charts' : error;
-      return { id, error: reason ?? (series === null ? 'unknown response' : null), series, remembered };
+      return { id, error: error ?? (series === null ? 'unknown response' : null), series, remembered };
     });
 }
 
