@@ -2,6 +2,7 @@
 import { X509Certificate } from 'node:crypto';
 import { CERTIFICATE_ONE, CERTIFICATE_TWO } from '@flotilla/shared/testing';
 import { expect, test } from 'vitest';
+import { hostResources } from '../host-owners.ts';
 import { submittedOwners } from '../migrations/host-owners.ts';
 import {
   classManifest,
@@ -106,8 +107,8 @@ test.each([
 
 const OTHER_CLASS = classManifest({}, 'other');
 /** What a new leader reads from the replicated state. */
-const storedHosts = ({ resources }: ReturnType<typeof translate>) =>
-  submittedOwners(resources.map((it) => ({ kind: it.kind, claims: [it] })));
+const storedHosts = ({ resources, owners = [] }: ReturnType<typeof translate>) =>
+  submittedOwners([...resources, ...hostResources(owners)].map((it) => ({ kind: it.kind, claims: [it] })));
 
 test.each([
   ['a host', 'x.test', ingress('app', ['x.test'])],
@@ -120,7 +121,7 @@ test.each([
   let owners = storedHosts(translate([own, owner]));
   for (let leader = 0; leader < 2; leader++) owners = storedHosts(translate([OTHER_CLASS, rival, owner], owners));
   expect(translate([own, rival, owner], owners).warnings[0]).toMatch(/^old HostConflict/);
-  expect(translate([OTHER_CLASS, rival], owners).resources).toEqual(translate([OTHER_CLASS]).resources);
+  expect(storedHosts(translate([OTHER_CLASS, rival], owners))).toEqual([]);
 });
 
 test.each([
