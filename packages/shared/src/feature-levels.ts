@@ -112,7 +112,6 @@ export const FEATURE_LEVELS = [
       apps: 'A site can be applied as an app, which owns its routes, pools and certificates.',
       siteGuards: 'Guards keep the sites of a shared listener apart, including their certificates.',
       inputBranches: 'A stored input of `apply` names the Git branch and the time of its commit.',
-      checkHeaders: 'A health check can send headers.',
       failureKinds: 'Failed checks have a kind, and a backend that is only busy keeps its connections.',
       adaptivePools: 'Pools can be adaptive, and a backend that serves requests stays up although its checks time out.',
     },
