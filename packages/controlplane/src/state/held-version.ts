@@ -1,6 +1,6 @@
 /**
- * A member that holds an upgrade announces a lower feature level than it supports. Older versions accept no further
- * field in an announcement, so the supported level is build metadata of the version, as in `0.6.0+held.8`.
+ * A member that holds an upgrade announces a lower feature level than it supports. The previous release accepts no
+ * further field in an announcement, so the supported level is build metadata of the version, as in `0.10.0+held.12`.
  */
 import type { MemberRow } from './members.ts';
 import type { ReadonlyState } from './state.ts';

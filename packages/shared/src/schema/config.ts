@@ -103,21 +103,21 @@ export const SettingsSchema = closed(
       7,
       oneOf(
         [3, 5, 7, 9] as number[],
-        'How many members vote. If unset, five do, or all in a larger cluster from before version 0.5.0.',
+        'How many members vote. If unset, five do, or all in a larger cluster that is older than this setting.',
       ),
     ),
     limitTakeover: sparse(
       8,
       Type.Boolean({
         description:
-          'If true, the majority takes over the share of a dead node in cluster-wide rate limits and connection limits, so a node that is only cut off can exceed them by its share. If false, that share stays unused. A document without this field keeps the current value, which at first is true, or false in a cluster from version 0.5.0 or earlier.',
+          'If true, the majority takes over the share of a dead node in cluster-wide rate limits and connection limits, so a node that is only cut off can exceed them by its share. If false, that share stays unused. A document without this field keeps the current value, which at first is true, or false in a cluster that is older than this setting.',
       }),
     ),
     adaptive: sparse(
       9,
       Type.Boolean({
         description:
-          'The default of `adaptive` for all pools, including those of providers. A document without this field keeps the current value, which at first is true, or false in a cluster from version 0.6.0 or earlier.',
+          'The default of `adaptive` for all pools, including those of providers. A document without this field keeps the current value, which at first is true, or false in a cluster that is older than this setting.',
       }),
     ),
     notify: sparse(9, WebhooksSchema),

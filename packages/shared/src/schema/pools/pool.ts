@@ -37,7 +37,7 @@ export const BackendSchema = closed(
     address: Type.String({
       maxLength: 280,
       description:
-        'The address of the backend, as HOST:PORT. Write IPv6 addresses in brackets. From feature level 6, `unix:PATH` is a Unix socket on each node. Its default server name for TLS is `localhost`. UDP listeners, `backendPort`, the kernel engine, DNS records and providers cannot use sockets.',
+        'The address of the backend, as HOST:PORT. Write IPv6 addresses in brackets. `unix:PATH` is a Unix socket on each node. Its default server name for TLS is `localhost`. UDP listeners, `backendPort`, the kernel engine, DNS records and providers cannot use sockets.',
     }),
     weight: withDefault(weight, 100),
     state: withDefault(state, 'enabled'),

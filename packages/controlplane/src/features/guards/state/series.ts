@@ -30,10 +30,10 @@ export function routeSignals({ maxLatencyMs, max4xxPercent }: GuardSettings): Ro
 const SHIFTED_AT = 4;
 
 const BUCKETS_AT = 6;
-/** The position of the details in a row that `joinDetails` has extended. The rows of 0.4.0 have none. */
+/** The position of the details in a row that `joinDetails` has extended. */
 const DETAILS_AT = BUCKETS_AT + DURATION_BUCKETS_SECONDS.length + 1;
 
-/** Appends the details of each route to its row. They are sent apart, because 0.4.0 would read them as latency buckets. */
+/** Appends the details of each route to its row. Nodes send them in a separate field. */
 export function joinDetails({
   routes,
   details,
@@ -99,7 +99,7 @@ export function routeCounts(
       return { requests, errors: slowerThan(maxLatencyMs) };
     case 'stalled':
       // Before the change, open requests were not checked, but they were counted when their long wait ended.
-      // 0.4.0 reports only how long whole responses took.
+      // A row without details has only how long whole responses took.
       return isBefore
         ? { requests: Math.max(requests, late ?? 0), errors: late ?? slowerThan(STALLED_AFTER_MS) }
         : { requests: requests + stalled, errors: stalled };
