@@ -1,5 +1,5 @@
 /**
- * The version of this build: the package version plus the commit if it is known, as in `0.2.0+48d41af`. Members report
+ * The version of this build: the package version plus the commit if it is known, as in `0.9.0+2db424c`. Members report
  * it, so that operators can track an upgrade.
  */
 import { fileURLToPath } from 'node:url';

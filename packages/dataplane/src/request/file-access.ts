@@ -65,7 +65,7 @@ export function checkFile(exchange: Exchange, file: ChosenFile, runAction: (requ
 
 /**
  * A 404 for every client of a route cannot be meant for that route's fallback, which could then never be served.
- * Version 0.4.0 imported nginx's `internal` locations in this form.
+ * Stored configurations may have nginx's `internal` locations in this form.
  */
 function hidesOnlyUrl({ spec: { action, match } }: RouteTable, serving: RouteTable | null): boolean {
   if (action.type !== 'respond' || action.status !== 404) return false;

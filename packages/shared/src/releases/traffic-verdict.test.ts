@@ -1,4 +1,4 @@
-/** Tests the verdict on the outcomes of all requests together, which is all that TCP pools and older nodes report. */
+/** Tests the verdict on the outcomes of all requests together, which is all that TCP pools report. */
 import { expect, it } from 'vitest';
 import { type Counts, type Load, SampledPool as Pool } from '../testing/sampled-pool.ts';
 import { PoolTraffic } from './pool-traffic.ts';

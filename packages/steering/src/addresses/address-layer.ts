@@ -86,7 +86,7 @@ export class AddressLayer {
       gate: this.#gate,
       onChange: onLoad,
     });
-    // Version 0.2.0 used this table name. Reusing it replaces any rules that version left behind.
+    // The table name never changes, so that loading it replaces the rules that any other version has left behind.
     this.#ecmp = new NftTable({ name: `${table}_strays`, render: ecmpRules, nowMs, onLoad });
   }
 

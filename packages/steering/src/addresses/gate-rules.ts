@@ -94,7 +94,7 @@ export function gateRules(isNeeded: boolean): NftRules {
   };
 }
 
-/** The sets that must contain an address while it is gated. Their names are those that 0.4.0 uses. */
+/** The sets that must contain an address while it is gated. Their names outlast an upgrade. */
 export function gatedSets(ip: string): { readonly family: NftFamily; readonly set: string }[] {
   if (isV6(ip)) return [{ family: 'inet', set: 'guarded_ip6' }];
   return (['inet', 'arp'] as const).map((family) => ({ family, set: 'guarded_ip' }));

@@ -42,12 +42,12 @@ const NTF_USE = 0x1;
 const FR_ACT_BLACKHOLE = 6;
 const IPPROTO_TCP = 6;
 const FOREVER = 0xffff_ffff;
-/** The longest lease. Version 0.2.0 sets no tag, so its addresses are recognized by a lifetime of at most this. */
+/** The longest lease. A leftover address without a tag is recognized by a lifetime of at most this. */
 const LIFETIME_MAX_S = 60;
 
 /**
- * The protocol number that marks steering's routes, neighbors and rules (`proto 117` in `ip route`). Version 0.2.0 also
- * used it as the metric of its routes.
+ * The protocol number that marks steering's routes, neighbors and rules (`proto 117` in `ip route`). A leftover route
+ * may also have it as its metric.
  */
 const PROTOCOL = 117;
 
@@ -196,7 +196,7 @@ export function changeRoute(action: 'add' | 'delete', { type, ip, prefix, linkIn
   const { table, scope, type: routeType } = ROUTE_TYPES[type];
   const header = Buffer.of(familyOf(ip), prefix, 0, 0, table, PROTOCOL, scope, routeType, 0, 0, 0, 0);
   const body = Buffer.concat([header, attribute(RTA.destination, addressBytes(ip)), attribute(RTA.link, linkIndex)]);
-  // A deletion matches by protocol, so it also finds the routes of version 0.2.0.
+  // A deletion matches by protocol, so it also finds leftover routes with another metric.
   if (action === 'delete') request('route', RTM.route + DELETE, 0, body);
   else request('route', RTM.route + NEW, NLM_F.create, Buffer.concat([body, attribute(RTA.metric, tag)]));
 }
