@@ -14,7 +14,14 @@ async function run(...args: string[]) {
   const requests: string[] = [];
   const server = await serve(({ url = '' }, response) => {
     requests.push(url);
-    const body = { live: true, phase: 'drained', items: [], keysLeftOut: 0, padding: 'x'.repeat(10_000) };
+    const body = {
+      live: true,
+      phase: 'drained',
+      addresses: [],
+      items: [],
+      keysLeftOut: 0,
+      padding: 'x'.repeat(10_000),
+    };
     if (url.startsWith('/v1/watch')) response.write('id: 1\nevent: other\ndata: {}\n\n');
     else response.end(JSON.stringify(body));
   });

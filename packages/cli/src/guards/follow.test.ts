@@ -41,7 +41,7 @@ function contextOf(fields: Partial<Guard>) {
   ];
   const history = [6, 5, 3].map((revision) => ({ revision, at: 10 * revision }));
   const client = {
-    get: async (endpoint: string, { params }: { params?: { revision: number } }) =>
+    get: async (endpoint: string, { params }: { params?: { revision: number } } = {}) =>
       params
         ? { diff: { changes: [{ path: `secrets.s${params.revision}.value` }, ROUTE_REMOVED] } }
         : { items: endpoint === 'GET /v1/guards' ? guards : history },

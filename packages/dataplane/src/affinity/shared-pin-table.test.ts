@@ -193,14 +193,14 @@ describe('pending pins', () => {
     expect(thread.proposed[0]?.[5]).toBe(backend!.slot | PIN_NEEDED | PIN_REPLACES | PIN_MOVED);
   });
 
-  it('flags a learned pin only for a control thread that has pending pins', async () => {
+  it('flags a learned pin before and after it has a view of the pending pins', async () => {
     thread = new ThreadFixture();
     const pin = { pool: 'app', backendId: 'b1', ttlMs: TTL_MS, replaces: true };
     thread.pins.set({ ...pin, key: 'a' }, NOW_MS);
     thread.pins.attachPending({ memory: null, hasQuorum: true, isExpiryPaused: false });
     thread.pins.set({ ...pin, key: 'b' }, NOW_MS);
     await waitFor('both proposals', () => thread.proposed.length === 2);
-    expect(thread.proposed.map((words) => words[5]! & PIN_REPLACES)).toEqual([0, PIN_REPLACES]);
+    expect(thread.proposed.map((words) => words[5]! & PIN_REPLACES)).toEqual([PIN_REPLACES, PIN_REPLACES]);
   });
 });
 
