@@ -1,10 +1,9 @@
-/** The table in `feature-levels.ts` is the only place that knows the feature levels and the code that serves old ones. */
-import { existsSync } from 'node:fs';
-import { join } from 'node:path';
-import { FEATURE_LEVELS, LEVEL_OF, RELEASED_LEVELS } from '@flotilla/shared';
+/** The table in `feature-levels.ts` is the only place that knows the feature levels. */
+import { commandLevel } from '@flotilla/controlplane/state';
+import { FEATURE_LEVELS, FLOOR, LEVEL_OF, RELEASED_LEVELS } from '@flotilla/shared';
 import { expect, test } from 'vitest';
 import { VERSION } from '../../scripts/versions.ts';
-import { isTest, read, report, root, sourceFiles, withoutComments } from './workspace.ts';
+import { isTest, read, report, sourceFiles, withoutComments } from './workspace.ts';
 
 const TABLE = 'packages/shared/src/feature-levels.ts';
 /** Level 1 is that of a new cluster, and no feature depends on it. */
@@ -19,22 +18,20 @@ const LEVEL_NUMBER = new RegExp(
   ].join('|'),
   'g',
 );
-/** These files name a release in a comment, but would have the same code without that release. */
-const ONLY_MENTIONS = [
-  'packages/controlplane/src/state/held-version.ts',
-  'packages/node/src/version.ts',
-  'packages/raft/src/core/messages.ts',
-  'packages/raft/src/driver/raft-node.ts',
-  'packages/store/src/log/heartbeats.ts',
-  'packages/store/src/log/records.ts',
+
+/** The code that meets levels below the floor: migrations, the state machine, the schemas and the gate. */
+const READS_OLD_DATA = [
+  /^packages\/[\w-]+\/src\/migrations\//,
+  /^packages\/controlplane\/src\/(?:state|state-machine|features\/[\w-]+\/state)\//,
+  // The simulator runs the state machine at every level.
+  /^packages\/simulator\//,
+  /^packages\/shared\/src\/schema\//,
+  /^packages\/controlplane\/src\/(?:node\/gate\/|host\/floor\.ts$)/,
 ];
 
 const sources = sourceFiles()
   .filter((path) => path !== TABLE && !isTest(path) && !path.includes('/testing/'))
-  .map((path) => ({ path, text: read(path), code: withoutComments(read(path)) }));
-const listed = FEATURE_LEVELS.flatMap(({ shims, fallbacks }) => [...shims, ...fallbacks]).map(
-  (path) => `packages/${path}`,
-);
+  .map((path) => ({ path, code: withoutComments(read(path)) }));
 
 test('lists consecutive levels, of which only the last is not released and belongs to the current version', () => {
   const levels = FEATURE_LEVELS.map(({ level }) => level);
@@ -45,9 +42,14 @@ test('lists consecutive levels, of which only the last is not released and belon
   expect(FEATURE_LEVELS.at(-1)?.version, 'package.json').toBe(`${VERSION.split('.', 2).join('.')}.0`);
 });
 
-test('finds the version of every level in the changelog and in the table of docs/upgrades.md', () => {
-  const dated = read('CHANGELOG.md').match(/(?<=^## )\S+(?= \(\d)/gm);
-  expect(dated).toEqual(expect.arrayContaining(RELEASED_LEVELS.map(({ version }) => version)));
+test('finds only the current and the previous release in the changelog', () => {
+  // A patch release has the level of the release that it repairs.
+  const listed = new Set(read('CHANGELOG.md').match(/(?<=^## )\d+\.\d+/gm));
+  const kept = FEATURE_LEVELS.slice(-2).map(({ version }) => version.split('.', 2).join('.'));
+  expect([...listed], 'move what still holds of older ones to docs/upgrades-older.md').toEqual(kept.toReversed());
+});
+
+test('finds the version of every level in the table of docs/upgrades.md', () => {
   const lines = read('docs/upgrades.md').split('\n');
   expect(lines).toContain(`| oldest member | ${FEATURE_LEVELS.map(({ version }) => version).join(' | ')} |`);
   expect(lines).toContain(`| feature level | ${FEATURE_LEVELS.map(({ level }) => level).join(' | ')} |`);
@@ -74,17 +76,23 @@ test('finds no constant for a feature level and no comparison with its number ou
   expect(report(problems, `name the feature in ${TABLE}, and use LEVEL_OF.NAME`)).toBe('');
 });
 
-test('finds every file that the table lists as compatibility code', () => {
-  const problems = [...listed, ...ONLY_MENTIONS].filter((path) => !existsSync(join(root, path)));
-  expect(report(problems, `correct the path in ${TABLE} or in this test`)).toBe('');
-});
+/** Returns the expressions in the code that name a level, each with that level. */
+function namedLevels(code: string): (readonly [string, number])[] {
+  const features = code.matchAll(/\bLEVEL_OF\.(\w+)/g);
+  const commands = code.matchAll(/\bcommandLevel\('([\w.-]+)'\)/g);
+  return [
+    ...features.map(([hit, name]) => [hit, LEVEL_OF[name as keyof typeof LEVEL_OF]] as const),
+    ...commands.map(([hit, type]) => [hit, commandLevel(type as Parameters<typeof commandLevel>[0])] as const),
+    ...code.matchAll(/\bFIRST_RELEASE_LEVEL\b/g).map(([hit]) => [hit, FEATURE_LEVELS[0].level] as const),
+  ];
+}
 
-test('requires the table to list each file whose comments name a release, unless the file uses LEVEL_OF', () => {
-  const versions = RELEASED_LEVELS.map(({ version }) => version.replaceAll('.', '\\.')).join('|');
-  const mention = new RegExp(String.raw`^\s*(?://|/?\*).*(?<![\d.])(?:${versions})(?!\.?\d)`, 'm');
+test('finds levels up to the floor only in migrations, the state machine, the schemas and the gate', () => {
   const problems = sources
-    .filter(({ text, code }) => mention.test(text) && !code.includes('LEVEL_OF.'))
-    .map(({ path }) => path)
-    .filter((path) => !listed.includes(path) && !ONLY_MENTIONS.includes(path));
-  expect(report(problems, `add it to the shims or fallbacks of the last level that needs it, in ${TABLE}`)).toBe('');
+    .filter(({ path }) => path.startsWith('packages/') && !READS_OLD_DATA.some((pattern) => pattern.test(path)))
+    .flatMap(({ path, code }) =>
+      namedLevels(code).flatMap(([hit, level]) => (level <= FLOOR.level ? `${path}: ${hit}` : [])),
+    );
+  const remedy = `every running cluster has level ${FLOOR.level}: delete the check, or move a reader of old data to migrations`;
+  expect(report(problems, remedy)).toBe('');
 });

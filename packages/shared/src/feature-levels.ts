@@ -1,5 +1,5 @@
 /**
- * The feature levels: the release that each belongs to, what it introduced, and the code that remains only for its sake.
+ * The feature levels: the release that each belongs to, and what it introduced.
  * docs/versions.md explains how to add to this table.
  */
 
@@ -11,10 +11,6 @@ interface LevelRow {
   readonly commit: string | null;
   /** The behavior that starts at this level, by its name in `LEVEL_OF`. Fields and commands declare their own level. */
   readonly features: Readonly<Record<string, string>>;
-  /** Files below `packages` that exist only for programs or data of this level and lower ones. */
-  readonly shims: readonly string[];
-  /** Files that have a part with that purpose, which no use of `LEVEL_OF` reveals. */
-  readonly fallbacks: readonly string[];
 }
 
 export const FEATURE_LEVELS = [
@@ -23,20 +19,6 @@ export const FEATURE_LEVELS = [
     version: '0.1.0',
     commit: '43d2a31cdb72cc55f149d9c9b573f464fb11c7df',
     features: {},
-    shims: [],
-    fallbacks: [
-      'cli/src/commands/configuration/apply-proposal.ts',
-      'cli/src/commands/configuration/rollback.ts',
-      'cli/src/commands/inspect/cluster.ts',
-      'cli/src/commands/inspect/explain.ts',
-      'cli/src/commands/inspect/watch.ts',
-      'cli/src/commands/operations/operate.ts',
-      'cli/src/document/revision-line.ts',
-      'cli/src/output/pools-down.ts',
-      'controlplane/src/features/configuration/resource-routes.ts',
-      'controlplane/src/rpc/delegated-call.ts',
-      'node/src/threads/control-thread-data.ts',
-    ],
   },
   {
     level: 4,
@@ -49,24 +31,6 @@ export const FEATURE_LEVELS = [
       callKeys: 'Members announce the key that authenticates their calls to other nodes.',
       healing: 'A fenced replica can replace itself.',
     },
-    shims: [],
-    fallbacks: [
-      'cli/src/client/may-stop.ts',
-      'cli/src/commands/inspect/explain.ts',
-      'cli/src/commands/inspect/steering.ts',
-      'cli/src/commands/operations/rolling-restart.ts',
-      'cli/src/doctor/cluster.ts',
-      'controlplane/src/features/configuration/state/reads.ts',
-      'controlplane/src/features/discovery/dns-store.ts',
-      'controlplane/src/features/locks/state/lease-voters.ts',
-      'controlplane/src/features/sessions/cursors.ts',
-      'controlplane/src/features/steering/flow-sync.ts',
-      'controlplane/src/features/steering/last-route.ts',
-      'shared/src/schema/limits.ts',
-      'steering/src/addresses/address-layer.ts',
-      'steering/src/system/rtnetlink.ts',
-      'store/src/log/ownership.ts',
-    ],
   },
   {
     level: 5,
@@ -74,121 +38,49 @@ export const FEATURE_LEVELS = [
     commit: 'b98531208875fbdeb99691a69679055fbf9327a1',
     features: {
       acme: 'A certificate can have `acme` instead of `certPem`.',
-      filters: 'Routes have filters.',
       listenerAddresses: 'Listeners have `addresses`, and error messages suggest them.',
       tcpTermination: 'A `tcp` listener can terminate TLS.',
       largeConfigurations: 'A configuration can have more routes, pools, certificates and values.',
-      partialDocuments: 'A document can give its unchanged items by name.',
       isolatedValidation: 'A changed item is validated alone, which can word errors differently.',
       itemPlans: 'The change of one item is planned without the rest of the document.',
       lostPools: 'The pools that a node cannot reach count against it.',
-      networkFacts: 'The reports of steering agents have `unreachable` and `drained`.',
       ownLeaseTokens: 'Address leases that one entry grants have different tokens.',
-      busyAnnouncements: 'A node announces to its Raft peers that it may be unresponsive.',
       externalLogDrain: 'A drain needs no majority of the nodes if the log is in a database.',
     },
-    shims: [],
-    fallbacks: [
-      'cli/src/doctor/local-paths.ts',
-      'cli/src/helm/machines.ts',
-      'cli/src/helm/rollout.ts',
-      'controlplane/src/features/configuration/state/secrecy.ts',
-      'controlplane/src/features/logins/index.ts',
-      'dashboard/src/web/cluster/guards.ts',
-      'dataplane/src/base/spool-disk.ts',
-      'dataplane/src/filters/oidc/cookies.ts',
-      'node/src/threads/control-thread.ts',
-    ],
   },
   {
     level: 6,
     version: '0.4.0',
     commit: '66862c30fce5d9e4610916ec821f10b30dc3fca1',
     features: {
-      guards: 'A change can be guarded.',
       unixSockets: 'A backend can be a Unix socket.',
       acmeDetails: 'Failures and renewal windows are stored with their optional fields.',
       newestAddressMoves: 'Rebalancing moves the address with the newest lease.',
     },
-    shims: [
-      'controlplane/src/features/guards/state/merge-level-6.ts',
-      'controlplane/src/features/guards/state/undo-level-6.ts',
-    ],
-    fallbacks: [
-      'cli/src/helm/machines.ts',
-      'controlplane/src/features/guards/state/series.ts',
-      'controlplane/src/features/membership/member-expiry.ts',
-      'controlplane/src/features/steering-checks/index.ts',
-      'controlplane/src/secrets/session-names.ts',
-      'dashboard/src/web/shell/guard-banner.tsx',
-      'dataplane/src/affinity/shared-pin-table.ts',
-      'dataplane/src/request/file-access.ts',
-      'kubernetes/src/gateway/references.ts',
-      'node/src/run-node.ts',
-      'shared/src/contract/health-overlay.ts',
-      'shared/src/contract/kernel.ts',
-      'steering/src/addresses/gate-rules.ts',
-      'steering/src/kernel/flow-table.ts',
-    ],
   },
   {
     level: 7,
     version: '0.5.0',
     commit: '075c7f3255ca94f5d23617ad6dba2cb8a8aa12ce',
     features: {
-      upgradeHolds: 'An upgrade can be held at this level.',
       voters: 'Members announce their zones, and only some members of a large cluster vote.',
       moreMembers: 'A cluster can have more than 64 members.',
-      reliableRejections: 'A peer rejects a node as a non-member only if it really is none.',
       routeResources: 'A route is a resource, and only the changed routes of a listener are validated.',
       ifVersion: 'Writes of resources support `ifVersion`.',
       commitRecords: 'The cluster records the Git commit that was applied last.',
       hashByItem: 'Long lists are hashed by item.',
-      defaultGuards: 'A guard records that it comes from the default in the settings.',
       guardEdits: 'Guards record the edits that their undo reverts.',
       guardDoubt: 'Verdicts have a `doubt`, and all nodes count the errors of the new pool of a shift.',
       widerGuardScope: "A route that overtakes another counts as moved, and a host's final dot is ignored.",
       strictObservations: "Results of other checks, late results and witnesses' votes are discarded.",
       observerSets: 'In a large cluster, only some members check each backend.',
-      verdictsOnFullDisk: 'A leader accepts observations even if its disk is nearly full.',
       pinMerging: 'A learned or moved pin can win over an earlier one.',
       acmeDiscard: 'Expired certificates and the keys of failed attempts are discarded instead of reused.',
       providerListings: 'The report of a provider has a `listing`.',
       reviewAfterRaise: 'Rejected resources of providers are reviewed when the level rises.',
       refusalRows: 'A provided route that waits for room refuses its requests.',
-      backendAltNames: 'A pool can name the alternative names that the certificates of its backends need.',
-      addressForwarding: 'An address request can have `forwarding`.',
-      nameServerLimit: 'A zone lists a limited number of nodes as its name servers.',
-      sparseRenewals: 'Many holders of addresses renew their leases in the log less often.',
-      minimumLeaseTtl: 'A renewal in the log can extend a short lease with `minTtlMs`.',
       standbyAmongVoters: 'The standby of an address is preferably a voter of its lease.',
     },
-    shims: [
-      'controlplane/src/features/permits/older-loans.ts',
-      'controlplane/src/features/quotas/fixed-claims.ts',
-      'kubernetes/src/legacy-owners.ts',
-    ],
-    fallbacks: [
-      'cli/src/client/may-stop.ts',
-      'cli/src/commands/inspect/watch.ts',
-      'cli/src/commands/operations/backend-state.ts',
-      'cli/src/commands/operations/upgrade.ts',
-      'cli/src/document/concurrent-changes.ts',
-      'cli/src/document/file-base.ts',
-      'cli/src/document/lineage.ts',
-      'controlplane/src/features/backend-usage/cluster-usage.ts',
-      'controlplane/src/features/quotas/hub/messages.ts',
-      'controlplane/src/features/quotas/messages.ts',
-      'controlplane/src/features/sites/checker.ts',
-      'controlplane/src/features/traffic/current-routes.ts',
-      'controlplane/src/rpc/peers.ts',
-      'kubernetes/src/denied-kinds.ts',
-      'kubernetes/src/gateway/route-status.ts',
-      'kubernetes/src/ingress/ingress-class.ts',
-      'node/src/settings/types.ts',
-      'shared/src/contract/threads.ts',
-      'shared/src/quotas/quotas.ts',
-    ],
   },
   {
     level: 8,
@@ -200,24 +92,11 @@ export const FEATURE_LEVELS = [
       lastingAudit: 'Changes of weights do not displace the rest of the audit trail.',
       pastEvidence: 'Guards record which pools were failing open, and the failures of a stopped shift.',
       backendAdmission: 'The health of a new or returning backend starts afresh.',
-      backendUsage: 'Nodes confirm log indexes, report their use of a backend, and check one that returns.',
       postgresqlRoles: 'A health check can require a replication role of PostgreSQL.',
-      peerLinks: 'Nodes keep links for frequent small messages.',
-      permits: 'Cluster-wide connection limits use permits.',
       limitTakeover: 'A member can lose its share of the cluster-wide limits.',
-      sharedLoad: 'Balancing counts the open requests of all nodes, unless a pool opts out.',
       podReachability: 'The reports of steering agents have `pods`.',
-      hostOwners: 'The owners of host names are resources of their own.',
-      cookieScopes: 'Pools can share sessions through the `scopes` of their cookies.',
       sharedZoneWarnings: 'Warnings consider that names in a shared zone are validated with dns-01.',
     },
-    shims: [],
-    fallbacks: [
-      'controlplane/src/features/traces/failure-routes.ts',
-      'cli/src/output/addresses.ts',
-      'cli/src/output/problems.ts',
-      'cli/src/top/rates.ts',
-    ],
   },
   {
     level: 9,
@@ -233,41 +112,25 @@ export const FEATURE_LEVELS = [
       apps: 'A site can be applied as an app, which owns its routes, pools and certificates.',
       siteGuards: 'Guards keep the sites of a shared listener apart, including their certificates.',
       inputBranches: 'A stored input of `apply` names the Git branch and the time of its commit.',
-      checkHeaders: 'A health check can send headers.',
       failureKinds: 'Failed checks have a kind, and a backend that is only busy keeps its connections.',
       adaptivePools: 'Pools can be adaptive, and a backend that serves requests stays up although its checks time out.',
     },
-    shims: [
-      'cli/src/commands/operations/deploy/lease-ledger.ts',
-      'controlplane/src/features/deployments/deploy-markers.ts',
-    ],
-    fallbacks: [
-      'controlplane/src/features/teams/checks.ts',
-      'cli/src/apps/serving.ts',
-      'cli/src/releases/prober.ts',
-      'controlplane/src/features/deployments/findings.ts',
-    ],
   },
   {
     level: 10,
     version: '0.8.0',
     commit: 'd02dcd3b1d087c706914cdc7f5a27ac27c10efb9',
     features: {
-      labelCheckHosts: "The health check from a container's labels names the host of its site.",
       recoveryLag: 'Observations have `isRecovering`, and a node that is late to see a recovery has not lost the pool.',
       holderChains: 'The lease of an address lists all previous holders that still have connections.',
       appGate: 'Writes of single resources have `ifApps`, and the settings have `acme`.',
-      siteAccounts: 'Nodes send the leader what the clients of failing sites get, and visit the virtual addresses.',
       lackingNodes: 'A node that lacks files or sockets is the last choice for an address.',
       heartbeats: 'A webhook can have the format `heartbeat`.',
       deployments: 'Deployments and shifts have a record, and a missing file is requested from the other release.',
       apiTokens: 'API tokens can be stored in the log, and can be limited to apps.',
       cache: 'There is a `cache` filter, and its purges are entries of the log.',
       dnsProviders: "The leader publishes dns-01 challenges in the user's DNS, and the log lists those records.",
-      discoveryFailures: 'Nodes tell the leader about each failed connection to a backend from DNS.',
     },
-    shims: [],
-    fallbacks: ['cli/src/commands/operations/deploy/command.ts'],
   },
   {
     level: 11,
@@ -277,17 +140,9 @@ export const FEATURE_LEVELS = [
       evidence: 'Nodes tell the leader which kinds of request fail, and a recorded problem has what it waits for.',
       storedItems:
         'A team that replaces a secret or certificate keeps it while unused; a restored secret returns to its owner.',
-      discoveredSubsets: 'The log has how long a DNS name that returns subsets omits an address.',
       coveredNames: 'A name that a wildcard of its certificate covers causes no warning about its challenge.',
       outagePages: 'A rollback keeps the cached pages of a pool whose backends are all down.',
     },
-    shims: ['shared/src/runtime/plaintext-gate.ts'],
-    fallbacks: [
-      'cli/src/helm/machines.ts',
-      'cli/src/helm/release.ts',
-      'cli/src/helm/start.ts',
-      'raft/src/transport/outgoing.ts',
-    ],
   },
   {
     level: 12,
@@ -299,16 +154,15 @@ export const FEATURE_LEVELS = [
       publicRoutes: 'Routes and apps have `public`, without which a write that opens a protected path is refused.',
       provenRoles: 'A backend that returns to service gets no traffic unless it has passed the check of its role.',
       poolDefaults: 'The default health check, the scope of a limit and the removal of private addresses change.',
+      freeWording: 'The digest ignores the messages, summaries and reasons that the state machine words.',
       memberMemory: 'Members announce their memory, which limits the size of the configuration and its history.',
     },
-    shims: [],
-    fallbacks: [],
   },
 ] as const satisfies readonly LevelRow[];
 
 type FeatureOf<Row> = Row extends LevelRow ? keyof Row['features'] : never;
 
-/** The level that introduced each feature, as in `clusterLevel(state) >= LEVEL_OF.guards`. */
+/** The level that introduced each feature, as in `clusterLevel(state) >= LEVEL_OF.memberMemory`. */
 export const LEVEL_OF = Object.fromEntries(
   FEATURE_LEVELS.flatMap(({ level, features }) => Object.keys(features).map((name): [string, number] => [name, level])),
 ) as Readonly<Record<FeatureOf<(typeof FEATURE_LEVELS)[number]>, number>>;
@@ -321,3 +175,10 @@ export const FEATURE_LEVEL: number = Math.max(...FEATURE_LEVELS.map(({ level }) 
 
 /** The frozen levels, oldest first. */
 export const RELEASED_LEVELS = FEATURE_LEVELS.filter((row) => row.commit !== null);
+
+/**
+ * The previous release, which is the oldest one that can run beside this version. A cluster with a lower level is raised
+ * before anything else happens in it.
+ */
+export const FLOOR: { readonly level: number; readonly version: string } =
+  FEATURE_LEVELS.findLast(({ level }) => level < FEATURE_LEVEL) ?? FEATURE_LEVELS[0];

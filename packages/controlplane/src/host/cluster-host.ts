@@ -5,7 +5,7 @@
 import { randomBytes } from 'node:crypto';
 import { setImmediate as immediate } from 'node:timers/promises';
 import type { ConfState, ProposeOptions, RaftStatus, ReplicatedLog } from '@flotilla/raft';
-import { FlotillaError, LEVEL_OF } from '@flotilla/shared';
+import { FlotillaError } from '@flotilla/shared';
 import { configItemsCount } from '../features/configuration/state/index.ts';
 import {
   BUSY_AFTER_APPLY_MS,
@@ -31,6 +31,7 @@ import {
 } from '../state-machine/index.ts';
 import { incarnationOf } from '../state/members.ts';
 import { refuseUnadmitted } from './admitted.ts';
+import { belowFloorError, mustWaitForFloor } from './floor.ts';
 
 export type Consistency = 'linearizable' | 'local';
 
@@ -81,10 +82,10 @@ export class ClusterHost {
 
   /** Keeps work that blocks this thread from causing an election. Returns the function to call after it. */
   announceBusy(): () => void {
-    const work = { end: clusterLevel(this.state) >= LEVEL_OF.busyAnnouncements ? this.raft.announceBusy() : null };
+    const work = { end: this.raft.announceBusy() };
     if (this.#longWork.add(work).size === 1) this.onWorkload('blocking');
     return () => {
-      work.end?.();
+      work.end();
       if (this.#longWork.delete(work) && this.#longWork.size === 0)
         this.onWorkload(this.hasLargeConfig ? 'heavy' : 'light');
     };
@@ -142,6 +143,7 @@ export class ClusterHost {
     refuseUnadmitted(draft);
     const isDeparture = draft.type === 'lease.release' || (draft.type === 'member.remove' && draft.id === this.nodeId);
     if (!isDeparture) this.assertNotRemoved();
+    if (mustWaitForFloor(this.state, draft.type)) await this.#whenAtFloor(draft, givenMs ?? PROPOSAL_TIMEOUT_MS);
     const data = encodeCommand({ v: 1, ...draft } as Command, clusterLevel(this.state));
     if (data.length > COMMAND_MAX_BYTES)
       throw new FlotillaError('TOO_LARGE', `the change has ${data.length} bytes; the maximum is ${COMMAND_MAX_BYTES}`);
@@ -166,6 +168,15 @@ export class ClusterHost {
     const { role, disk } = this.raft.status();
     if (role === 'leader' && disk.full && !this.machine.isEssential(data))
       throw new FlotillaError('DISK_FULL', 'the disk of this node is nearly full; nothing was changed');
+  }
+
+  /** A client's command is refused at once, because it was validated by the rules of the lower level. */
+  async #whenAtFloor({ type, source }: Draft, timeoutMs: number): Promise<void> {
+    const deadlineMs = this.#nowMs() + timeoutMs;
+    while (mustWaitForFloor(this.state, type)) {
+      if (source !== undefined || this.#nowMs() >= deadlineMs) throw belowFloorError();
+      await new Promise((resolve) => void setTimeout(resolve, QUORUM_CHECK_MS));
+    }
   }
 
   /** Raft peers reject a removed node, but an external store would accept its writes. */

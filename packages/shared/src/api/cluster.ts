@@ -32,6 +32,7 @@ export const ReadySchema = object({
     ),
   ),
   problems: optional(string('Only with `load=true`: a digest of the problems that this node finds. Empty if none.')),
+  featureLevel: optional(integer('Only with `load=true`: the level of the cluster, or 0 while the node starts.')),
 });
 
 const CertificateAgeSchema = object({
@@ -55,7 +56,7 @@ export const StatusSchema = object({
     incarnation: string('Identifies the data directory.'),
     version: string(),
     startedAt: string('ISO 8601.'),
-    portOffset: optional(integer('Added to the port of each listener. Absent before version 0.5.0.')),
+    portOffset: integer('Added to the port of each listener.'),
     publishedPorts: optional(array(PublishedPortSchema, 'If there are any, clients can reach only these ports.')),
   }),
   clusterName: string(),

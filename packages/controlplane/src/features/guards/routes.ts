@@ -1,5 +1,5 @@
 /** The API routes that show, confirm and abort guarded changes, and start shifts. */
-import { FlotillaError, type Guard, LEVEL_OF, type NodeReports, routeId } from '@flotilla/shared';
+import { FlotillaError, type Guard, type NodeReports, routeId } from '@flotilla/shared';
 import { hasRules } from '@flotilla/shared/runtime';
 import { closed } from '@flotilla/shared/schema';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
@@ -8,14 +8,7 @@ import { conditions, fresh, list, NoQuery } from '../../api/exchange.ts';
 import { routeGroup } from '../../api/route.ts';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import type { NodeServices } from '../../node/feature.ts';
-import {
-  guardOf,
-  type GuardParameters,
-  needGuardLevel,
-  needLevel,
-  refuseOpeningPlan,
-  withGuardParameters,
-} from '../configuration/index.ts';
+import { guardOf, type GuardParameters, refuseOpeningPlan, withGuardParameters } from '../configuration/index.ts';
 import { compiledRoute } from '../configuration/state/index.ts';
 import { lostFailover } from '../sites/index.ts';
 import { type ShiftRequest, ShiftSchema } from './state/commands.ts';
@@ -59,7 +52,6 @@ export function guardRoutes(
       params,
       async handle(request) {
         const host = context.host();
-        await needGuardLevel(host);
         const { ifMatch: _ifMatch, ...origin } = conditions(request, host, () => true);
         await host.propose({ type: `guard.${action}`, revision: revisionOf(request), ...origin });
         return readGuard(host, revisionOf(request));
@@ -77,10 +69,8 @@ export function guardRoutes(
           'BAD_REQUEST',
           'a shift needs guardMs, the time of each step, and cannot have confirmWithinMs',
         );
-      await needGuardLevel(host);
       const { ifMatch: _ifMatch, ...origin } = conditions(request, host, () => true);
       const body = request.body as ShiftRequest;
-      if (body.accept !== undefined) await needLevel(host, LEVEL_OF.deployments, 'accepted changes of a shift');
       // The remedy for a refusal may have just been applied through another node.
       await host.read('linearizable');
       checkFailover(host, links, body);
