@@ -5,9 +5,7 @@
  */
 import { EventEmitter } from 'node:events';
 import { isDeepStrictEqual } from 'node:util';
-import { LEVEL_OF } from '@flotilla/shared';
 import { logFailure, type Logger } from '@flotilla/shared/runtime';
-import { nameOf } from '../../host/cluster-host.ts';
 import type { Feature, NodeServices } from '../../node/feature.ts';
 import { findingOf } from '../../node/finding.ts';
 import type { Member } from '../../node/member.ts';
@@ -28,7 +26,6 @@ import { Prober, type ProberOptions } from './prober.ts';
 import { RejectingBackends } from './rejecting-backends.ts';
 import { healthRoutes } from './routes.ts';
 import { isReturningMaster, isStarting } from './state/admission.ts';
-import { hasFailureKinds } from './state/checks.ts';
 import { observes } from './state/observer-sets.ts';
 import { storedReach } from './state/reads.ts';
 import { probeTargets } from './target.ts';
@@ -106,7 +103,6 @@ export function healthWith(node: NodeServices, runProbe: typeof probe): ReturnTy
         observer.repeatAll();
         machines.recheck();
       };
-      const reportKinds = kindReports(host, prober, onOpinion);
       return {
         start: () => observer.start(),
         findings: () => rejecting.findings(host.state, prober),
@@ -131,10 +127,9 @@ export function healthWith(node: NodeServices, runProbe: typeof probe): ReturnTy
         },
         onNodeRound() {
           if (member.opened) plan.review();
-          reportKinds();
           if (isReportDue(member, plan)) observer.hurry();
           machines.setScope(plan.needsAllResults);
-          if (!overlay.isIdle || machines.isDisputed || !canCommitVerdicts(member)) updates.request();
+          if (!overlay.isIdle || machines.isDisputed || member.work.condition !== 'working') updates.request();
           machines.reconcile();
         },
         close() {
@@ -217,16 +212,6 @@ function newObserver(member: Member, prober: Prober, plan: CheckPlan, log: Logge
   });
 }
 
-/** Returns a function that reports the kinds of failures once the feature level allows it, as earlier reports had none. */
-function kindReports(host: Member['host'], prober: Prober, report: (opinion: Opinion) => void): () => void {
-  let isDone = false;
-  return () => {
-    if (isDone || !hasFailureKinds(host.state)) return;
-    isDone = true;
-    for (const opinion of prober.opinions()) if (opinion.failure !== undefined) report(opinion);
-  };
-}
-
 function isReportDue({ host }: Member, { reach }: CheckPlan): boolean {
   return reach !== undefined && !isDeepStrictEqual(reach, storedReach(host.state, host.nodeId));
 }
@@ -242,7 +227,7 @@ function overlayUpdates(overlay: Overlay, member: Member): { request(): void; cl
     member.feed.flush();
     const startMs = performance.now();
     const isOverdue = ['stalled', 'blocked'].includes(member.work.condition);
-    overlay.update(member.host.state, canCommitVerdicts(member), startMs, isOverdue);
+    overlay.update(member.host.state, member.work.condition === 'working', startMs, isOverdue);
     const endMs = performance.now();
     restUntilMs = endMs + Math.min((endMs - startMs) * OVERLAY_REST_RATIO, OVERLAY_REST_MAX_MS);
   };
@@ -261,14 +246,4 @@ function machineWarnings({ machines }: ReadonlyState): string[] {
   const [first, ...others] = [...machines.entries()].filter(([, { verdict }]) => verdict === 'down');
   const more = others.length > 0 ? ` (and ${others.length} more; see flotilla health)` : '';
   return first === undefined ? [] : [first[1].reason + more];
-}
-
-/** Verdicts need a working node. A leader below level 7 also rejects observations if its disk is nearly full. */
-function canCommitVerdicts({ host, peers, work }: Member): boolean {
-  if (work.condition !== 'working') return false;
-  const { role, leader } = host.status();
-  if (role === 'leader' || leader === null) return true;
-  const id = nameOf(leader);
-  const level = host.state.members.get(id)?.featureLevel ?? 0;
-  return peers.latest(id)?.diskFull !== true || level >= LEVEL_OF.verdictsOnFullDisk;
 }
