@@ -98,9 +98,8 @@ describe.skipIf(!hasRelease(OLD.commit))(`a cluster of ${OLD.version}`, () => {
       await start(n3, code);
       await expectExit(n3.process, 'install the version of the other members');
       const absent = async () => (await cluster.request('GET', '/v1/members')).items.at(-1);
-      await expect
-        .poll(absent)
-        .toMatchObject({ id: 'n3', alive: false, version: expect.stringContaining(OLD.version) });
+      await waitFor('n3 to count as down', async () => (await absent()).alive === false, POLL);
+      expect(await absent()).toMatchObject({ id: 'n3', version: expect.stringContaining(OLD.version) });
       await start(n3, REPOSITORY);
       await n3.waitReady();
       expect((await n3.call('GET', '/v1/pools/late')).status).toBe(200);

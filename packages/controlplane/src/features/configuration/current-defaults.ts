@@ -6,7 +6,7 @@ import { rowsOf } from './state/kinds.ts';
 
 /**
  * Returns the level whose defaults a write gets. It is the level that all members support, even if the leader has not
- * raised the cluster to it yet, because the first file of a new cluster can arrive before that.
+ * raised the cluster to it yet, because a file can arrive right after the last member was upgraded.
  */
 export function defaultsLevel(state: ReadonlyState): number {
   const announced = Array.from(state.members.entries(), ([, { featureLevel }]) => featureLevel);

@@ -10,7 +10,7 @@ import { clusterLevel, type ReadonlyState } from '../../state-machine/index.ts';
 import { rowsOf } from './state/kinds.ts';
 import { routesWithKey } from './state/route-keys.ts';
 
-/** The rule begins with the fields that can satisfy it. A new cluster reaches their level a moment after its start. */
+/** The rule begins with the fields that can satisfy it. The leader raises the level a moment after the last upgrade. */
 function isRuleInForce(state: ReadonlyState): boolean {
   if (clusterLevel(state) >= LEVEL_OF.loginDecisions) return true;
   return Array.from(state.members.entries()).every(([, row]) => row.featureLevel >= LEVEL_OF.loginDecisions);
