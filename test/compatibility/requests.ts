@@ -4,6 +4,7 @@
  * `:token` for the token of the last lease, `:guard` for the revision of the last shift, `:deployment` for the ID of
  * the last deployment, and `:version` for the version of the nodes. Routes that a version does not have are skipped.
  */
+import { FLOOR } from '@flotilla/shared';
 import { CERTIFICATE_TWO } from '@flotilla/shared/testing';
 import type { ApiRequestOptions } from '../harness/api.ts';
 import { ACME_REQUESTS } from './requests-acme.ts';
@@ -143,7 +144,7 @@ export const REQUESTS: readonly RecordedRequest[] = [
   ],
   ['GET', '/v1/applied-commit', 200],
   ['POST', '/v1/config/inputs?dryRun=true', 200, { body: { file: INPUT_FILE, document: {} } }],
-  ['POST', '/v1/upgrade/hold', 409, { body: { version: '0.5.0' } }],
+  ['POST', '/v1/upgrade/hold', 409, { body: { version: FLOOR.version } }],
   ['POST', '/v1/upgrade/hold', 200, { body: { version: ':version' } }],
   ['GET', '/v1/upgrade', 200],
   ['POST', '/v1/upgrade/finish', 200],

@@ -10,7 +10,7 @@ import { show } from '../output/index.ts';
 /** Keeps the highest demo port, that of backend b3, within the valid range. */
 const PORT_OFFSET_MAX = PORT_MAX - 9_103;
 
-export const portOffset = numberBetween(0, PORT_OFFSET_MAX);
+const portOffset = numberBetween(0, PORT_OFFSET_MAX);
 
 export function demoCommand(): Command {
   return new CliCommand('demo', 'Run three nodes and three sample backends on this machine until Ctrl-C')

@@ -182,7 +182,7 @@ const isLocal = (address: string): boolean => isLoopback(parseHostPort(address)?
 
 export const reasonOf = (error: unknown): string => errorText(error).replace(/\n\s*/g, ' ');
 
-export function rateStatus(
+function rateStatus(
   { node, operational, reasons, warnings, draining }: NodeStatus,
   member: MemberStatus,
 ): CheckResult[] {

@@ -213,7 +213,7 @@ export class Supervisor {
   #spawnProxy(threadId: number): Worker {
     const { nodeId, bindAddress, portOffset, logLevel, zone, pluginDir, proxyIo } = this.#settings;
     const io = { wanted: proxyIo, resources: allocateResources() };
-    const { fileRoots = [], socketDirs = [] } = this.#settings;
+    const { fileRoots, socketDirs } = this.#settings;
     const location = { bindAddress, portOffset, fileRoots, socketDirs, ...(zone === null ? {} : { zone }) };
     const own = { nodeId, threadId, logLevel, io, buffers: this.#buffers, spans: this.#spans !== null, ...location };
     const data: ProxyThreadData = { ...own, ...(pluginDir === null ? {} : { pluginDir }), memory: this.#memory };

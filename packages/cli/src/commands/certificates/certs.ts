@@ -197,7 +197,7 @@ function resealCommand(): Command {
   return apiCommand('reseal', 'Re-encrypt all private keys and secrets in the cluster with the newest key')
     .run(async ({ client, format }) => {
       const { body } = await client.call('POST /v1/certificates/reseal');
-      const all = [...body.resealed, ...(body.resealedSecrets ?? []).map((name) => `secret ${name}`)];
+      const all = [...body.resealed, ...body.resealedSecrets.map((name) => `secret ${name}`)];
       if (body.resealedAcmeKeys) all.push(`${body.resealedAcmeKeys} keys of ACME`);
       const names = all.length === 0 ? '(none; all use this key)' : all.join(', ');
       show(renderRecord(format, body, Object.entries({ key: body.keyId ?? '(none)', 're-encrypted': names })));

@@ -47,7 +47,7 @@ export class FailureReports {
     else this.#channel.connect(leader === nodeId ? [...state.members.keys()] : [leader]);
   }
 
-  noteAttempt({ outcome = '', pool = '', backend = '' }: AccessRecord): void {
+  noteAttempt({ outcome, pool = '', backend = '' }: AccessRecord): void {
     const isRefused = REFUSED_OUTCOMES.has(outcome);
     if (isRefused || outcome === 'upstream-reset') this.#report({ pool, id: backend, isRefused });
   }

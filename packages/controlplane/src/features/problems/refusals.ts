@@ -26,7 +26,7 @@ export class Refusals {
     this.#nodeId = nodeId;
   }
 
-  add({ outcome = '', retried, client, pool = '' }: AccessRecord, nowMs: number): void {
+  add({ outcome, retried, client, pool = '' }: AccessRecord, nowMs: number): void {
     if (retried === true || !isOutcomeName(outcome)) return;
     const isOfPool = POOL_OVERLOADS.includes(outcome);
     if (!isOfPool && !NODE_OVERLOADS.includes(outcome)) return;

@@ -3,7 +3,6 @@ import { type BackendUsage, deployMarker, RELEASE_RECORD, WAS_DRAINING } from '@
 import { deployLeaseName } from '@flotilla/shared/runtime';
 import type { ApiClient } from '../../../client/index.ts';
 import { FAILOVER } from '../../../limits.ts';
-import { settleAll } from './context.ts';
 import type { Entry, Outcome } from './ledger-types.ts';
 import { findLease } from './locks.ts';
 import { targetOfUsage } from './servers.ts';
@@ -52,8 +51,7 @@ export class StoredMarkers {
   }
 
   async end({ status }: Outcome, deployed: readonly string[]): Promise<void> {
-    if (status === 'deployed')
-      await settleAll([...(await this.listed(deployed))].map((each) => this.setPrevious(each)));
+    if (status === 'deployed') for (const target of await this.listed(deployed)) await this.setPrevious(target);
   }
 
   async #clear(name: string): Promise<void> {

@@ -25,11 +25,11 @@ function concerns(problem: Problem, app: AppSummary, certificates: readonly stri
   if (code.startsWith('certificate-')) return certificates.includes(subject);
   if (code === 'login-unrestricted') return subject === `app/${app.name}`;
   if (code === 'listener-failing') return subject === app.listener;
-  return [...app.pools, ...(app.routedPools ?? [])].includes(poolOf(problem) ?? '');
+  return [...app.pools, ...app.routedPools].includes(poolOf(problem) ?? '');
 }
 
 function stateOf(app: AppSummary, problems: readonly Problem[]): State {
-  const { isInMaintenance, pools, routedPools = [] } = app;
+  const { isInMaintenance, pools, routedPools } = app;
   const { up, total } = app.backends;
   if (isInMaintenance) return { tone: 'quiet', word: 'maintenance' };
   // Backends can pass their checks while requests fail.
