@@ -51,7 +51,7 @@ const membersOf = (type: string): RegExp =>
 const BY_NAME = [
   {
     kind: 'table',
-    defines: /new Table\('(\w+)'\)/g,
+    defines: /new Table(?:<[^(]*>)?\('(\w+)'/g,
     // `state.table`, `{ table } = state` and `{ table }: ReadonlyState`.
     uses: /\bstate\.(\w+)|\{([\w\s,]+)\}(?: = [\w.#]*\bstate\b|: (?:Readonly)?State\b)/g,
   },

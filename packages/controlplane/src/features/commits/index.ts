@@ -1,7 +1,6 @@
 /**
  * Remembers the Git commit that `flotilla apply` applied last. Other files record their revision in their first line,
  * but a pipeline discards its checkout, so the next commit would mistake the previous one for the change of another user.
- * @dependsOn configuration
  */
 import type { AppliedCommit } from '@flotilla/shared';
 import { routeGroup } from '../../api/route.ts';
