@@ -23,7 +23,3 @@ export function checkId(state: ReadonlyState, key: string): number {
   const { address, healthPort = '' } = backend.config;
   return hash32(`${address} ${healthPort} ${checkText(pool)}${state.verdicts.get(key)?.returnIndex ?? ''}`, 0) >>> 0;
 }
-
-export function hasFailureKinds(state: ReadonlyState): boolean {
-  return clusterLevel(state) >= LEVEL_OF.failureKinds;
-}
