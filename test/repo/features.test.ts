@@ -18,6 +18,10 @@ const KNOWN_TO_CORE = [
   'host/admitted.ts uses the command provider.update',
   'host/cluster-host.ts uses the command lease.release',
   'host/cluster-host.ts uses the command member.remove',
+  // Below the floor no feature runs, so the gate announces members and reads holds itself.
+  'node/gate/raise.ts uses the command member.announce',
+  'node/gate/raise.ts uses the command member.liveness',
+  'node/gate/refusal.ts uses the table leases',
   'recovery/recover.ts uses the command member.remove',
   'state-machine/essential.ts uses the command guard.shift',
 ];
