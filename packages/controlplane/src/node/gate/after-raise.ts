@@ -3,11 +3,11 @@ import { FLOOR } from '@flotilla/shared';
 import { logFailure } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import { clusterLevel } from '../../state-machine/index.ts';
-import type { MemberOptions } from '../member.ts';
+import type { GateOptions } from './gated-member.ts';
 import { recordLevel } from './stored-level.ts';
 
 /** Calls `onRaised` too, also if the level has risen through a snapshot from another node. */
-export function snapshotAfterRaises(host: ClusterHost, { settings, log }: MemberOptions, onRaised: () => void): void {
+export function snapshotAfterRaises(host: ClusterHost, { settings, log }: GateOptions, onRaised: () => void): void {
   let knownLevel = 0;
   const saveSnapshot = async (): Promise<void> => {
     const raisedIndex = host.state.features.get('cluster')?.index ?? 0;

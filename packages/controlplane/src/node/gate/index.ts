@@ -6,14 +6,14 @@
 import { BELOW_FLOOR_TEXT, isBelowFloor } from '../../host/floor.ts';
 import { nodeTlsOf } from '../../rpc/node-tls.ts';
 import type { MemberHooks } from '../member-hooks.ts';
-import type { Member } from '../member.ts';
 import { snapshotAfterRaises } from './after-raise.ts';
+import type { GatedMember } from './gated-member.ts';
 import { announceOwnLevel, raiseTask } from './raise.ts';
 import { refuseOldCluster } from './refusal.ts';
 
 export { checkBeforeStart } from './stored-level.ts';
 
-export function gateHooks(member: Member): MemberHooks {
+export function gateHooks(member: GatedMember): MemberHooks {
   const { host, options } = member;
   const { settings, log, onHalt } = options;
   snapshotAfterRaises(host, options, () => member.tasks.run());

@@ -11,7 +11,7 @@ import { type ClusterHost, type Draft, replicasOf } from '../../host/cluster-hos
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import { heldAt } from '../../state/held-version.ts';
 import type { MemberRow } from '../../state/members.ts';
-import type { MemberOptions } from '../member.ts';
+import type { GateOptions } from './gated-member.ts';
 
 /** How long the leader waits for the remaining members, which usually start at about the same time. */
 const WAIT_FOR_ALL_MS = 2_000;
@@ -25,7 +25,7 @@ function announcement(state: ReadonlyState, { id, replica, raft, api, version, f
   return { type: 'member.announce', id, replica, raft, api, version, featureLevel, ...kept };
 }
 
-export async function announceOwnLevel(host: ClusterHost, { settings, raftAddress, api }: MemberOptions) {
+export async function announceOwnLevel(host: ClusterHost, { settings, raftAddress, api }: GateOptions) {
   const { version, featureLevel = FEATURE_LEVEL, holdUpgrade } = settings;
   const release = heldAt({ version, featureLevel }, HOLDABLE_VERSIONS.get(holdUpgrade ?? '') ?? Infinity);
   const own: Facts = { id: host.nodeId, replica: host.raft.replica, raft: raftAddress, api, ...release };
