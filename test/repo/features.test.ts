@@ -18,6 +18,10 @@ const KNOWN_TO_CORE = [
   'host/admitted.ts uses the command provider.update',
   'host/cluster-host.ts uses the command lease.release',
   'host/cluster-host.ts uses the command member.remove',
+  // Below the floor no feature runs, so the gate announces members and reads holds itself.
+  'node/gate/raise.ts uses the command member.announce',
+  'node/gate/raise.ts uses the command member.liveness',
+  'node/gate/refusal.ts uses the table leases',
   'recovery/recover.ts uses the command member.remove',
   'state-machine/essential.ts uses the command guard.shift',
 ];
@@ -51,7 +55,7 @@ const membersOf = (type: string): RegExp =>
 const BY_NAME = [
   {
     kind: 'table',
-    defines: /new Table\('(\w+)'\)/g,
+    defines: /new Table(?:<[^(]*>)?\('(\w+)'/g,
     // `state.table`, `{ table } = state` and `{ table }: ReadonlyState`.
     uses: /\bstate\.(\w+)|\{([\w\s,]+)\}(?: = [\w.#]*\bstate\b|: (?:Readonly)?State\b)/g,
   },
