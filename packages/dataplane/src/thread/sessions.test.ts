@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { get, type IncomingHttpHeaders, type IncomingMessage } from 'node:http';
 import { connect, createServer } from 'node:net';
 import type { AddressInfo, Socket } from 'node:net';
-import { encodeKey, newPinKey, PIN_NEEDED, PIN_PROPOSAL_WORDS, PinWriter } from '@flotilla/shared';
+import { encodeKey, newPinKey, PIN_NEEDED, PIN_REPLACES, PIN_PROPOSAL_WORDS, PinWriter } from '@flotilla/shared';
 import type { AffinitySpec, ListenerSpec } from '@flotilla/shared';
 import { freePorts, waitFor } from '@flotilla/shared/testing';
 import { afterEach, expect, test } from 'vitest';
@@ -104,7 +104,7 @@ test('learns a session from an application cookie and pins it to the backend tha
   );
   const { body } = await httpGet(web.port);
   await waitFor('a proposal', () => proposed(web).length > 0);
-  expect(proposed(web)).toEqual([NAMES.indexOf(body) | PIN_NEEDED]);
+  expect(proposed(web)).toEqual([NAMES.indexOf(body) | PIN_NEEDED | PIN_REPLACES]);
   commit(web, `of-${body}`, NAMES.indexOf(body));
   await waitFor('the session to be known everywhere', async () => {
     const responses = Array.from({ length: REQUEST_COUNT }, () =>

@@ -220,8 +220,9 @@ describe('an IngressClass', () => {
       const address = translation.resources.find((it) => it.kind === 'address')!.name;
       expect(translation.resources.map((it) => `${it.kind} of ${it.object}`).toSorted()).toEqual([
         'address of IngressClass flotilla',
-        'route of Ingress shop/site',
       ]);
+      expect(served).not.toEqual([]);
+      expect(translation.owners).toEqual(served);
       expect(translation.updates({ addresses: { [address]: '10.0.0.1' }, rejected: [] }, '')).toMatchObject([
         { warnings: [{ reason: 'InvalidParameters' }] },
         { status: published.status, warnings: [{ reason: 'NotServed' }] },

@@ -278,7 +278,7 @@ export const MUTATIONS: readonly Mutation[] = [
     'checkFeatureLevel({ state, index }, decoded.command.type) ?? applyCommand(',
     'applyCommand(',
   ]),
-  mutation('feature level is raised while a member lacks it', 'state/feature-level.ts', [
+  mutation('feature level is raised while a member lacks it', 'state-machine/raise.ts', [
     'if (rows.length === 0 || behind.length > 0) {',
     'if (rows.length === 0) {',
   ]),

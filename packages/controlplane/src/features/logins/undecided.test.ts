@@ -56,7 +56,8 @@ async function expectProblems(call: Call, ...summaries: string[]): Promise<void>
   const listed = await waitFor(`${summaries.length} problems`, async () => {
     const items: Problem[] = (await must(call('GET', '/v1/problems'))).items;
     const own = items.filter(({ code }) => code === 'login-unrestricted');
-    return own.length === summaries.length && own;
+    const isExpected = own.every(({ summary }, at) => summary.includes(summaries[at] ?? ''));
+    return own.length === summaries.length && isExpected && own;
   });
   expect(listed).toMatchObject(
     summaries.map((text) => ({ severity: 'warning', summary: expect.stringContaining(text) })),
