@@ -12,8 +12,9 @@ import { Keyring } from '../../secrets/keyring.ts';
 import { admit, preview } from '../configuration/admission.ts';
 import { planDeltaRows, readConfig, stateAfter } from '../configuration/state/index.ts';
 import { parseApp } from './input/parse.ts';
-import { type Proposal, proposeRollback } from './planning/proposal.ts';
+import { type Proposal, proposeMaintenance, proposeRollback } from './planning/proposal.ts';
 import { refuseEstimatedGrowth, refuseGrowth } from './planning/size.ts';
+import { maintenanceFilter, type MaintenancePage } from './resources/maintenance.ts';
 import { AppLog } from './testing/app-log.ts';
 
 const MIB = 1_048_576;
@@ -109,6 +110,16 @@ test('accepts the rollback of an app above the limit', () => {
   announce(log, 'n1', 256);
   expect(() => checkExactly(log, heavyApp(30))).toThrow('too large');
   checkProposal(log, proposeRollback(log.state, 'shop', undefined, { node: log.node }));
+});
+
+test('accepts maintenance above the limit, unless it copies a page of its own to every route', () => {
+  const log = new AppLog();
+  log.apply(heavyApp(30));
+  announce(log, 'n1', 256);
+  const close = (page: MaintenancePage) =>
+    checkProposal(log, proposeMaintenance(log.state, 'shop', maintenanceFilter(page), { node: log.node }));
+  close({});
+  expect(() => close({ body: 'a'.repeat(10_000) })).toThrow('too large');
 });
 
 const clusterOf = (count: number) => ({

@@ -43,6 +43,8 @@ export interface Proposal {
   readonly revertedShift?: number;
   /** A rollback that only returns routes to a pool of a shift. */
   readonly isSwitch?: boolean;
+  /** Set for maintenance with the built-in page, which an operator needs even above the size limit. */
+  readonly ignoresSize?: boolean;
 }
 
 export function proposeApps(state: ReadonlyState, wishes: readonly Wish[], options: Options): Proposal {
@@ -118,7 +120,9 @@ export function proposeMaintenance(
   const row = existingApp(state, name);
   const routes = routesOfApps(state, [row]);
   const proposal = proposalOf(state, routes, [planMaintenance(state, routes, row, filter)], options);
-  return { ...proposal, summary: `maintenance of app ${name} ${filter === null ? 'ended' : 'started'}` };
+  const hasOwnPage = filter?.type === 'maintenance' && filter.body !== null;
+  const summary = `maintenance of app ${name} ${filter === null ? 'ended' : 'started'}`;
+  return { ...proposal, summary, ignoresSize: !hasOwnPage };
 }
 
 function proposalOf(state: ReadonlyState, routes: LiveRoutes, targets: readonly Target[], options: Options): Proposal {

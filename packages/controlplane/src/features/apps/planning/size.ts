@@ -17,6 +17,7 @@ interface Change {
   readonly records: readonly AppRecord[];
   /** Set for a rollback. */
   readonly restores?: number;
+  readonly ignoresSize?: boolean;
 }
 
 function causeOf(apps: readonly Given[]): Cause {
@@ -54,8 +55,9 @@ export function refuseEstimatedGrowth(state: ReadonlyState, apps: readonly Given
 }
 
 /** `after` has the resources of the change, but not yet its versions. */
-export function refuseGrowth(state: ReadonlyState, after: ReadonlyState, { targets, records, restores }: Change): void {
-  if (restores !== undefined) return;
+export function refuseGrowth(state: ReadonlyState, after: ReadonlyState, change: Change): void {
+  const { targets, records, restores, ignoresSize = false } = change;
+  if (restores !== undefined || ignoresSize) return;
   let bytes = 0;
   for (const { name, version } of records) {
     const { versions = [] } = state.apps.get(name) ?? {};
