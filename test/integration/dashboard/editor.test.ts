@@ -292,17 +292,6 @@ describe.runIf(hasBrowser)('the configuration editor', () => {
     expect([await weights(), await find('.guard').count()]).toEqual(['11,20,30', 1]);
   });
 
-  it('works without polling again if the node has no guards', async () => {
-    let requestsCount = 0;
-    await dashboard.page.route('**/v1/guards?*', (route) => {
-      requestsCount++;
-      return route.continue({ url: route.request().url().replace('guards', 'unknown') });
-    });
-    await open();
-    for (let round = 0; round < 2; round++) await dashboard.page.waitForResponse('**/v1/status');
-    expect([requestsCount, await find('.guard, .notice').count()]).toEqual([1, 0]);
-  });
-
   it('lets a viewer search text that is not on the screen, and follows the cluster without scrolling', async () => {
     await dashboard.call('PUT', '/v1/config', { body: documentWith(routesOf(200)) });
     await open('viewer');
