@@ -38,6 +38,8 @@ const appOf = (app: string, fields: object = {}) => ({
   hosts: [`${app}.test`],
   httpPort: WEB_PORT,
   backends: [backend('b1')],
+  // The apps of these tests share their backends, and one of them denies a path.
+  public: true,
   ...fields,
 });
 const fileOf = (app: string, fields?: object): string => write(`${app}.json`, appOf(app, fields));
@@ -241,7 +243,10 @@ it('applies all apps of a directory or none, with the locations of errors, and k
   await apply(0, fileOf('stays'));
   const directory = dirname(write('sites/a.json', appOf('one')));
   const second = (fields: string): string =>
-    write('sites/b.yaml', `app: two\nhttpPort: ${WEB_PORT}\nbackends: [${backend('b2').address}]\n${fields}`);
+    write(
+      'sites/b.yaml',
+      `app: two\nhttpPort: ${WEB_PORT}\nbackends: [${backend('b2').address}]\n${fields}\npublic: true`,
+    );
   second('hosts: [stays.test]');
   expect(await node.run('apply', '--yes', directory)).toMatchObject({
     stderr: expect.stringMatching(/b.yaml:4:9: hosts\[0\]: .*stays/),
