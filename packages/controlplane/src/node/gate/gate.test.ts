@@ -1,11 +1,14 @@
 /** Tests when the gate raises a cluster and when it refuses one, on the real state machine. */
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { FEATURE_LEVEL, FLOOR, RELEASED_LEVELS, upgradeHoldLease } from '@flotilla/shared';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { clusterLevel } from '../../state-machine/index.ts';
 import { TestLog } from '../../state-machine/testing/log.ts';
 import { heldAt } from '../../state/held-version.ts';
 import { planRaise } from './raise.ts';
-import { refuseOldCluster } from './refusal.ts';
+import { refuseEnteredCluster, refuseOldCluster } from './refusal.ts';
 
 const IDS = ['n1', 'n2', 'n3'];
 const OLD_RELEASES = RELEASED_LEVELS.filter(({ level }) => level < FLOOR.level);
@@ -67,6 +70,60 @@ describe('the raise', () => {
     announce(log, 'n1');
     announce(log, 'n2', heldAt(NEW, FLOOR.level));
     expect(lead(log, ['n2'])).toBe(FLOOR.level);
+  });
+});
+
+describe('a running peer', () => {
+  const settings = { nodeId: 'n1', holdUpgrade: null };
+
+  /** Adds n2 with the previous release, whose API has no TLS. Without a level, it demands a token. */
+  async function addPeer(log: TestLog, featureLevel: number | null, ready = {}) {
+    const tokens: string[] = [];
+    const bodies: Record<string, object> = {
+      '/ready?load=true': ready,
+      '/openapi.json': { info: { version: FLOOR.version } },
+      '/v1/upgrade?consistency=local':
+        featureLevel === null ? { error: { code: 'UNAUTHENTICATED' } } : { featureLevel },
+    };
+    const server = createServer(({ url = '', headers }, response) => {
+      if (headers.authorization !== undefined) tokens.push(headers.authorization);
+      response.end(JSON.stringify(bodies[url]));
+    });
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    onTestFinished(() => server[Symbol.asyncDispose]());
+    const api = `127.0.0.1:${(server.address() as AddressInfo).port}`;
+    const release = { version: FLOOR.version, featureLevel: FLOOR.level };
+    must(log, { type: 'member.announce', id: 'n2', replica: replicaOf('n2'), raft: 'r', api, ...release });
+    return { state: log.state, tokens };
+  }
+
+  it('is refused if it runs the previous release below the floor, and gets no token without TLS', async () => {
+    const { state, tokens } = await addPeer(oldCluster(OLD.level, ['n1']), OLD.level);
+    const authority = { trustedPem: '', certPem: '', keyPem: '', adminToken: 'secret' };
+    for (const tls of [null, { ca: [] }])
+      await expect(refuseOldCluster(state, { ...settings, authority }, tls)).rejects.toThrow(
+        /is not finished: .* flotilla upgrade finish$/,
+      );
+    expect(tokens).toEqual([]);
+  });
+
+  it('tells a refused node with an empty disk to have itself removed', async () => {
+    const { state } = await addPeer(oldCluster(OLD.level, ['n1']), OLD.level);
+    await expect(refuseEnteredCluster(state, settings, null)).rejects.toMatchObject({
+      code: 'CONF_INVALID',
+      message: expect.stringMatching(/flotilla members remove n1$/),
+    });
+  });
+
+  it.each([
+    ['has reached the floor meanwhile', () => addPeer(oldCluster(OLD.level, ['n1']), FLOOR.level)],
+    ['does not reveal its level', () => addPeer(oldCluster(OLD.level, ['n1']), null)],
+    ['runs this version', () => addPeer(oldCluster(OLD.level, ['n1']), OLD.level, { featureLevel: OLD.level })],
+    ['founds a new cluster', () => addPeer(new TestLog(), 1)],
+    ['lags behind a node that is at the floor', () => addPeer(oldCluster(FLOOR.level, ['n1']), OLD.level)],
+  ])('is accepted if it %s', async (_title, prepare) => {
+    const { state } = await prepare();
+    await expect(refuseOldCluster(state, settings, null)).resolves.toBeUndefined();
   });
 });
 

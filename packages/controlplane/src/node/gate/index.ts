@@ -9,7 +9,7 @@ import type { MemberHooks } from '../member-hooks.ts';
 import { snapshotAfterRaises } from './after-raise.ts';
 import type { GatedMember } from './gated-member.ts';
 import { announceOwnLevel, raiseTask } from './raise.ts';
-import { refuseOldCluster } from './refusal.ts';
+import { refuseEnteredCluster } from './refusal.ts';
 
 export { checkBeforeStart } from './stored-level.ts';
 
@@ -22,7 +22,7 @@ export function gateHooks(member: GatedMember): MemberHooks {
   /** A node that started with an empty disk can check its cluster only after it has caught up. */
   const checkCluster = async (): Promise<boolean> => {
     try {
-      if (member.blank) await refuseOldCluster(host.state, settings, nodeTlsOf(settings));
+      if (member.blank) await refuseEnteredCluster(host.state, settings, nodeTlsOf(settings));
       return true;
     } catch (error) {
       onHalt(error);

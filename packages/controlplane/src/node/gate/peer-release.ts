@@ -1,6 +1,6 @@
 /**
- * Finds out which release runs at an API address. A starting node may have no token, so this uses only routes that
- * every release serves without one.
+ * Finds out which release runs at an API address. A starting node may have no token, so the release is read from routes
+ * that every release serves without one.
  */
 import { releaseOf } from '@flotilla/shared';
 import { peerTlsOptions, sendRequest } from '@flotilla/shared/runtime';
@@ -24,6 +24,26 @@ export type PeerRelease = Peer & ({ readonly clusterLevel: number } | { readonly
 /** Returns null if no node responds. The peer may lack TLS although this node has it, because defaults have changed. */
 export async function queryRelease(peer: Peer, tls: NodeTls | null): Promise<PeerRelease | null> {
   const attempts = (tls === null ? [null] : [tls, null]).map((each) => query(peer, each));
+  return Promise.any(attempts).catch(() => null);
+}
+
+/**
+ * Asks a node of the previous release for its cluster's level, which it reveals only to clients of its API. Returns null
+ * if it does not respond or refuses. The token is never sent without TLS.
+ */
+export async function queryClusterLevel(peer: Peer, tls: NodeTls | null, token: string | null): Promise<number | null> {
+  const attempts = (tls === null ? [null] : [tls, null]).map(async (each) => {
+    const { text } = await sendRequest(`${each === null ? 'http' : 'https'}://${peer.api}`, {
+      method: 'GET',
+      path: '/v1/upgrade?consistency=local',
+      headers: each === null || token === null ? {} : { authorization: `Bearer ${token}` },
+      tls: each && peerTlsOptions(each.ca, peer.id),
+      signal: AbortSignal.timeout(READY_TIMEOUT_MS),
+      responseMaxBytes: NODE_RESPONSE_MAX_BYTES,
+    });
+    const { featureLevel } = JSON.parse(text) as { featureLevel?: unknown };
+    return typeof featureLevel === 'number' ? featureLevel : null;
+  });
   return Promise.any(attempts).catch(() => null);
 }
 

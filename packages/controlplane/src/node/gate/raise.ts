@@ -18,7 +18,7 @@ const WAIT_FOR_ALL_MS = 2_000;
 
 type Facts = Pick<MemberRow, 'id' | 'replica' | 'raft' | 'api' | 'version' | 'featureLevel'>;
 
-/** Has only the fields that every level knows, and those that the member's row has already. */
+/** Builds an announcement that an old level accepts. It repeats the stored zone and public addresses, to keep them. */
 function announcement(state: ReadonlyState, { id, replica, raft, api, version, featureLevel }: Facts): Draft {
   const { zone, publicAddresses } = state.members.get(id) ?? {};
   const kept = { ...(zone === undefined ? {} : { zone }), ...(publicAddresses && { publicAddresses }) };
@@ -57,7 +57,7 @@ export function planRaise(
   const level = Math.min(...upgraded.map(({ featureLevel }) => featureLevel));
   const behind = rows.filter((row) => !upgraded.includes(row));
   const commands: Draft[] = behind.map((row) => announcement(state, { ...row, featureLevel: level }));
-  // An announcement also marks a member as alive.
+  // The state machine marks an announced member as alive, which is wrong for those that the leader has announced.
   if (behind.length > 0)
     commands.push({ type: 'member.liveness', items: behind.map(({ id }) => ({ id, alive: false })) });
   commands.push({ type: 'features.raise', level });
