@@ -9,6 +9,7 @@ import {
   startProxyThreads,
 } from '@flotilla/dataplane/testing';
 import { ingressManifest, membershipOf, translateIngressManifests } from '@flotilla/kubernetes/testing';
+import { type Config, FEATURE_LEVEL } from '@flotilla/shared';
 import { routeSpec } from '@flotilla/shared/schema';
 import { freePorts } from '@flotilla/shared/testing';
 import { expect, onTestFinished, test } from 'vitest';
@@ -16,6 +17,15 @@ import { expect, onTestFinished, test } from 'vitest';
 const RULES = ['a.test /', 'a.test /api', 'a.test /other Prefix b'];
 /** The translator and proxy of the release with level 7 issued this for `/`, with the key and time of `routingSnapshot`. */
 const RELEASED_COOKIE = 'INGRESSCOOKIE=b2.s46r29.i57oxlKesD8oXrZJsp4yFw';
+
+type Pool = Config['pools'][number];
+
+/** Returns a pool as that release stored it. */
+function withoutScopes(pool: Pool): Pool {
+  if (pool.affinity?.type !== 'cookie') return pool;
+  const { scopes: _scopes, ...affinity } = pool.affinity;
+  return { ...pool, affinity };
+}
 
 test('keeps old and new sessions on all paths of their Service, and after edits', async () => {
   const pods = await Promise.all(['b1', 'b2'].map((name) => startHttpBackend(name)));
@@ -27,20 +37,20 @@ test('keeps old and new sessions on all paths of their Service, and after edits'
   let index = 0;
 
   /** Like a new leader, this knows only the replicated state. */
-  async function apply(level: number, annotations = {}): Promise<void> {
+  async function apply(annotations = {}, edit = (pool: Pool): Pool => pool): Promise<void> {
     const manifest = ingressManifest('web', RULES, { annotations: { affinity: 'cookie', ...annotations } });
     const { config, resources } = translateIngressManifests([manifest], undefined, {
-      membership: membershipOf(log.state, level),
+      membership: membershipOf(log.state, FEATURE_LEVEL),
     });
     const put = resources
       .filter((item) => item.kind === 'pool')
-      .map((item) => ({ ...item, fingerprint: String(index) }));
+      .map((item) => ({ ...item, value: edit(item.value as Pool), fingerprint: String(index) }));
     const gone = log.state.pools.sortedKeys().filter((name) => !put.some((item) => item.name === name));
     const remove = gone.map((name) => ({ kind: 'pool', name }) as const);
     expect(log.run({ type: 'provider.update', provider: 'kubernetes', put, remove }).ok).toBe(true);
     const listener = config.listeners[0]!;
     const listeners = [{ ...listener, addresses: [], port, routes: listener.routes.map(routeSpec) }];
-    const pools = config.pools.map(({ name, affinity }, pool) => {
+    const pools = config.pools.map(edit).map(({ name, affinity }, pool) => {
       const backends = pods.map((pod, at) => backendSpec(`b${at + 1}`, { port: pod.port, slot: 2 * pool + at }));
       return poolSpec(name, { affinity, backends });
     });
@@ -52,13 +62,13 @@ test('keeps old and new sessions on all paths of their Service, and after edits'
     return responses.map(({ headers, body }) => (headers['set-cookie'] === undefined ? body : 'new'));
   }
 
-  await apply(7);
+  await apply({}, withoutScopes);
   expect(await visit(RELEASED_COOKIE)).toEqual(['b2', 'new', 'new']);
-  await apply(8);
+  await apply();
   expect(await visit(RELEASED_COOKIE)).toEqual(['b2', 'b2', 'new']);
-  await apply(8, { 'proxy-connect-timeout': '10' });
+  await apply({ 'proxy-connect-timeout': '10' });
   const { headers, body } = await get('/');
-  await apply(8, { 'proxy-connect-timeout': '20' });
+  await apply({ 'proxy-connect-timeout': '20' });
   expect(await visit(RELEASED_COOKIE)).toEqual(['b2', 'b2', 'new']);
   expect(await visit(String(headers['set-cookie']).split(';')[0]!)).toEqual([body, body, 'new']);
 });

@@ -80,7 +80,7 @@ export class PoolModel {
     return [...this.releases.values()].filter(({ hold }) => hold !== undefined).length;
   }
 
-  /** Whether the ledger has nothing that would concern a later deployment. */
+  /** True if every backend runs the previous release, and no deployment keeps one out of service. */
   get isClean(): boolean {
     const isTouched = ({ release, hold }: ReleaseRow): boolean => release !== 'previous' || hold !== undefined;
     return !this.releases.values().some(isTouched);

@@ -64,7 +64,7 @@ export class FileBudget {
     this.open.backends++;
   }
 
-  /** A second call for the same wire has no effect. */
+  /** Stops counting the descriptor of a closed backend connection. It may be called twice for one connection. */
   backendClosed(wire: object): void {
     if (this.#backendWires.delete(wire)) this.open.backends--;
   }

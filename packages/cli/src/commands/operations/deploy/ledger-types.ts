@@ -15,7 +15,10 @@ export interface Entry {
   readonly hasHold: boolean;
   /** The backend was in service when it was held, and its command has not run. */
   readonly isUntouched: boolean;
-  /** Null unless it may have the release of a deployment that has not succeeded. For the text, see `encodeGrades`. */
+  /**
+   * How the previous release served the backend's pages, in the format of `encodeGrades`. Null unless
+   * the backend may still run the release of a deployment that has not succeeded.
+   */
   readonly pages: string | null;
 }
 

@@ -219,7 +219,10 @@ export class Turn {
     }
   }
 
-  /** `drain` and `maintenance` end the hold, because the operator then owns the state. */
+  /**
+   * Whether this deployment still controls a backend that it took out of service. It does not once an operator has run
+   * `drain` or `maintenance` on that backend.
+   */
   async #owns(usage: BackendUsage): Promise<boolean> {
     const target = targetOf({ pool: usage.pool, id: usage.backend });
     if (!this.#held.has(target)) return false;
