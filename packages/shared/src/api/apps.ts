@@ -39,6 +39,8 @@ const summaryFields = {
   isInMaintenance: boolean(),
   isEdited: boolean('Its resources were changed by other means, apart from states, maintenance and renewals.'),
   deployment: optional(DeploymentSchema),
+  source: optional(oneOf(['file', 'expose'], 'What last wrote the whole app.')),
+  set: optional(string('The set of apps in which it was last applied.')),
   ...versionFields,
 };
 

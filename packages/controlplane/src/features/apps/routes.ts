@@ -21,6 +21,7 @@ import type { Visitor } from './visits.ts';
 
 /** More apps would not fit into one command of the log. */
 const REQUEST_APPS_MAX_COUNT = 10_000;
+const SET_MAX_CHARS = 255;
 
 const flag = (description: string) => Type.Optional(Type.Boolean({ description }));
 
@@ -43,6 +44,17 @@ const ApplyQuery = withGuardParameters(
     exact: flag('Also reset the states of backends, maintenance and renewed certificates.'),
   }),
 );
+const FileQuery = closed({
+  ...ApplyQuery.properties,
+  source: Type.Optional(oneOf(['file', 'expose'], 'What has written the app. By default, `file`.')),
+  set: Type.Optional(
+    Type.String({
+      minLength: 1,
+      maxLength: SET_MAX_CHARS,
+      description: 'Records the apps as members of this set. By default, an app stays in its set.',
+    }),
+  ),
+});
 const AppsBody = closed({
   apps: Type.Array(Type.Unknown(), {
     maxItems: REQUEST_APPS_MAX_COUNT,
@@ -126,8 +138,8 @@ function writeRoutes(app: FastifyInstance, context: ConfigContext, node: NodePor
       handle: async (request, reply) => (await import('./handlers.ts'))[name]({ context, request, reply, node }),
     });
   const change = { querystring: withGuardParameters(ChangeQuery) };
-  const one = { querystring: ApplyQuery, body: validatedLater({ ...AppSchema, required: ['hosts'] }) };
-  const querystring = closed({ ...ApplyQuery.properties, ...KEEP_PARAMETERS });
+  const one = { querystring: FileQuery, body: validatedLater({ ...AppSchema, required: ['hosts'] }) };
+  const querystring = closed({ ...FileQuery.properties, ...KEEP_PARAMETERS });
   const several = { querystring, body: AppsBody, bodyLimit: DOCUMENT_MAX_BYTES };
   const rollback = { querystring: ApplyQuery, body: RollbackBody, preValidation: defaultBody };
   const maintenance: RouteParts = { ...change, role: 'operator' };

@@ -38,7 +38,9 @@ import { NO_CHANGE } from './state/commands.ts';
 import type { Options } from './planning/target.ts';
 import { versionOfApps } from './resources/versions.ts';
 
-export interface AppParameters extends WriteParameters, GuardParameters, Pick<Options, 'edits' | 'exact'> {
+type Choice = 'edits' | 'exact' | 'source' | 'set';
+
+export interface AppParameters extends WriteParameters, GuardParameters, Pick<Options, Choice> {
   readonly ifVersion?: string;
   readonly takeOver?: boolean;
   readonly changeApps?: string;
@@ -162,9 +164,9 @@ export async function submitApps(exchange: Exchange, operation: Operation): Prom
 }
 
 function optionsOf({ context, request, node }: Exchange): Options {
-  const { edits, exact = false } = request.query as AppParameters;
+  const { edits, exact = false, source, set } = request.query as AppParameters;
   const [readSecret, isOfTeam] = [secretReader(context.sealing.keyring), request.caller?.scope !== undefined];
-  return { ...(edits && { edits }), exact, node, readSecret, isOfTeam };
+  return { ...(edits && { edits }), ...(source && { source }), ...(set && { set }), exact, node, readSecret, isOfTeam };
 }
 
 /** The record only lets open pages fetch their files, so its failure must not make a finished rollback look failed. */

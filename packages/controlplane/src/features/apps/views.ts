@@ -14,7 +14,7 @@ import { isClosed } from './resources/maintenance.ts';
 import { byOrigin, type LiveRoutes, originsOfApp, readSite, routesOfApps, withoutStates } from './resources/site.ts';
 import { currentVersion, keyOf, liveApps, namesIn } from './state/rows.ts';
 import type { AppRow } from './state/tables.ts';
-import { appOf, existingApp, readLiveApp, versionOfApps } from './resources/versions.ts';
+import { appOf, existingApp, provenanceOf, readLiveApp, versionOfApps } from './resources/versions.ts';
 
 /** Comparing an app with its resources takes most of the time of a list, and rows are immutable. */
 const comparisons = new DigestCache<boolean>();
@@ -68,6 +68,8 @@ function summaryOf(state: ReadonlyState, row: AppRow, { routes, node, deployment
     isInMaintenance: isClosed(ownRoutes),
     isEdited: isEdited(state, routes, row),
     ...(deployment && { deployment: viewOf(state, deployment) }),
+    source: 'file',
+    ...provenanceOf(row),
     ...{ revision, at, author },
   };
 }

@@ -52,6 +52,8 @@ import {
   appOf,
   type Expansion,
   expansionOf,
+  type Provenance,
+  provenanceOf,
   readLiveApp,
   siteOfVersion,
   versionContent,
@@ -155,7 +157,15 @@ function expand(
     (version) => restores !== undefined && [version.revision, version.restores].includes(restores),
   );
   const pools = resources.pools.map((pool) => withKnownIds(batch, withDefaults(batch, pool, restored), applied));
-  return { ...resources, pools, ...choices };
+  return { ...resources, pools, ...choices, ...provenanceAfter(batch, wish, row) };
+}
+
+/** A rollback changes neither the source nor the set. */
+function provenanceAfter({ options }: Batch, { restores }: Wish, row: AppRow | undefined): Provenance {
+  const before = row === undefined ? {} : provenanceOf(row);
+  if (restores !== undefined) return before;
+  const { source, set = before.set } = options;
+  return { ...(source === 'expose' && { source }), ...(set && { set }) };
 }
 
 /** A file gets the current defaults, and a rollback those that its version had. */

@@ -18,6 +18,10 @@ export interface Wish extends ParsedApp {
 export interface Options {
   readonly edits?: 'merge' | 'overwrite';
   readonly exact?: boolean;
+  /** By default `file`. */
+  readonly source?: 'file' | 'expose';
+  /** By default, an app stays in its set. */
+  readonly set?: string;
   readonly node: NodePorts;
   readonly isOfTeam?: boolean;
   /** Returns the plain text of a secret, or null if it is not available. */

@@ -21,8 +21,16 @@ import {
 import { appliedVersion, currentVersion, keyOf, liveApp, namesIn } from '../state/rows.ts';
 import type { AppRow, VersionContent, VersionRow } from '../state/tables.ts';
 
+/** Where the content of a version came from. */
+export interface Provenance {
+  /** Absent for a file. */
+  readonly source?: 'expose';
+  /** The name of the set of apps that was applied together, such as a directory. */
+  readonly set?: string;
+}
+
 /** An app's resources, and the choices that later versions repeat. Its certificates have no PEM texts. */
-export interface Expansion extends Resources {
+export interface Expansion extends Resources, Provenance {
   readonly poolName: string;
   readonly redirectPort?: number;
   /** True if its orders have only the settings of the file and the cluster. Otherwise they keep what they have. */
@@ -31,6 +39,11 @@ export interface Expansion extends Resources {
 
 export const appOf = ({ app }: VersionContent): App => JSON.parse(app) as App;
 export const expansionOf = ({ expansion }: VersionContent): Expansion => JSON.parse(expansion) as Expansion;
+
+export function provenanceOf(row: AppRow): Provenance {
+  const { source, set } = expansionOf(appliedVersion(row));
+  return { ...(source && { source }), ...(set && { set }) };
+}
 
 export function fileOfApp(state: ReadonlyState, name: string): App | undefined {
   const row = liveApp(state, name);

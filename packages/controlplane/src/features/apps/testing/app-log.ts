@@ -23,7 +23,7 @@ import { liveApps } from '../state/rows.ts';
 import type { Options } from '../planning/target.ts';
 import { describeApp } from '../views.ts';
 
-export interface AppLogOptions extends Pick<Options, 'edits' | 'exact'> {
+export interface AppLogOptions extends Pick<Options, 'edits' | 'exact' | 'source' | 'set'> {
   readonly takeOver?: boolean;
   readonly changeApps?: string;
   readonly guard?: GuardSettings;
