@@ -171,7 +171,9 @@ export class Cluster {
     try {
       await this.recover();
       // Connections, pins, verdicts, metrics and the state of filters end with their listener or pool.
-      await this.request('PUT', '/v1/config?wait=all', {});
+      const { error } = await this.request('PUT', '/v1/config?wait=all', {}, [409]);
+      // Releases without apps reject this parameter.
+      if (error !== undefined) await this.request('PUT', '/v1/config?wait=all&changeApps=*', {});
       const source = options.document === undefined && options.pool === undefined ? this.#options : options;
       await this.request('PUT', '/v1/config?wait=all', documentOf(source, this.backends));
       if (options.hasFailingBackends !== true) await this.waitAllBackendsUp('all');

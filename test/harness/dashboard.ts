@@ -74,7 +74,7 @@ export class Dashboard {
   }
 
   async replaceConfig(document: object): Promise<void> {
-    const { status, body } = await this.call('PUT', '/v1/config', { body: document });
+    const { status, body } = await this.call('PUT', '/v1/config?changeApps=*', { body: document });
     if (status !== 200) throw new Error(`the configuration was rejected: ${JSON.stringify(body)}`);
   }
 

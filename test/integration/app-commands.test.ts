@@ -93,6 +93,7 @@ it('applies, compares, prints, closes, rolls back and deletes an app', async () 
   await run(0, 'delete', 'app', 'shop');
   expect(await visit('shop.test')).toBe(503);
   expect(await run(1, 'get', 'app', 'shop')).toContain('NOT_FOUND');
+  expect(await run(0, 'history', '--app', 'shop')).toMatch(/app shop removed[^]*discarded +app shop changed/);
 });
 
 it('needs a decision to undo an edit, but none for a drain', async () => {
@@ -108,7 +109,8 @@ it('needs a decision to undo an edit, but none for a drain', async () => {
   expect([await weightOf('blog'), await visit('blog.test', '/a')]).toEqual([7, 403]);
   const conflicting = write('other.json', appOf('blog', { backends: [{ ...backend('b1'), weight: 9 }] }));
   expect(await apply(1, conflicting, '--merge', '--dry-run')).toContain('changed both in the file and by an edit');
-  expect(await run(1, 'rollback', '--app', 'blog')).toContain('--overwrite');
+  await run(0, 'rollback', '--app', 'blog');
+  expect([await weightOf('blog'), await visit('blog.test', '/a')]).toEqual([7, 'b1']);
   await apply(0, file, '--overwrite');
   expect(await weightOf('blog')).toBe(100);
   expect((await node.call('GET', '/v1/pools/blog/backends/b2')).body.state).toBe('draining');
@@ -294,6 +296,7 @@ it('reports a guard only to its own app, and applies the same file again after i
   expect([await guardOf(file), await guardOf(fileOf('bystander'))]).toEqual([expect.any(Object), undefined]);
   await run(0, 'abort');
   await waitFor('the undo', async () => (await visit('guarded.test')) === 'b1');
+  expect(await run(0, 'rollback', '--app', 'guarded')).toMatch(/^no changes[^]*a guard has already undone/);
   await apply(0, file);
   expect(await visit('guarded.test')).toBe('b2');
 });

@@ -142,9 +142,9 @@ it('rolls back beside a closed app only with a decision, and can leave all apps 
   await call('PUT', '/v1/pools/bad', { name: 'bad' });
   await teamWrites();
   const expected = (await sites()) as { pools: { name: string }[] };
-  expect(await run(1, 'rollback', good)).toMatch(/app shop: would leave maintenance\n.*add --keep-apps/);
+  expect(await run(1, 'rollback', good)).toMatch(/app shop: .*would leave maintenance[^]*add --keep-apps/);
   await run(0, 'rollback', good, '--keep-apps');
   expect(await sites()).toEqual({ ...expected, pools: expected.pools.filter(({ name }) => name !== 'bad') });
-  await run(0, 'rollback', good, '--change-apps', 'shop');
+  await run(0, 'rollback', good, '--change-apps', 'shop,trial');
   expect((await call('GET', '/v1/apps')).items).toMatchObject([{ isInMaintenance: false }, { name: 'trial' }]);
 });

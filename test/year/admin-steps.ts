@@ -151,7 +151,7 @@ async function removeThroughApi(scene: AdminScene): Promise<void> {
   const before = site.intent;
   site.allow({ isDeleted: true, isClosed: false });
   await judged({ ...scene, apps: scene.apps.filter((other) => other !== app) }, async () => {
-    const query = options[0] === 'keep' ? '&keep=certificates,states' : '';
+    const query = options[0] === 'keep' ? '&keep=certificates,states' : `&changeApps=${site.name}`;
     const { status, text } = await call(company, 'PUT', `/v1/config?wait=all${query}`, { body: config, revision });
     site.note(`a script removes the app with PUT /v1/config?wait=all${query}, which gets ${status}`);
     if (status !== 200) site.allow(before);

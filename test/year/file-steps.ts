@@ -62,7 +62,7 @@ export async function undo(site: Site, previous: Spec, way: string, graceMs: num
   site.allow({ spec: previous });
   await site.claimSecret();
   const result = way === 'rollback' ? await site.run('rollback', '--app', site.name, '--yes') : null;
-  // A second rollback would undo the first, so a person who does not know whether it has worked applies the file.
+  // A second rollback would go further back, so a person who does not know whether it has worked applies the file.
   if (result === null || (result.code !== 0 && result.wasDisturbed)) await site.runPipeline('--overwrite');
   else succeeded('rollback', result);
   await site.confirm('no memory', graceMs);
@@ -110,8 +110,7 @@ export async function mistake(
     throw new Broken('truthful', `apply says ${guard === 'guarded' ? 'healthy' : 'Serving'}, but ${failure}`);
   site.crowd = 'everybody';
   await pass(DWELL_MS);
-  // A guard may have undone the change already, and a rollback would then bring it back.
-  await undo(site, previous, guard === 'guarded' ? 'revert' : way, RECOVERY_MS);
+  await undo(site, previous, way, RECOVERY_MS);
   withWrongKey.delete(hostOf(site.name));
   return claimsSuccess;
 }

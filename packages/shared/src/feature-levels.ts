@@ -155,6 +155,8 @@ export const FEATURE_LEVELS = [
       provenRoles: 'A backend that returns to service gets no traffic unless it has passed the check of its role.',
       poolDefaults: 'The default health check, the scope of a limit and the removal of private addresses change.',
       freeWording: 'The digest ignores the messages, summaries and reasons that the state machine words.',
+      ownerVersions:
+        'The history names the owners that each revision changes, and discarded versions are evicted first.',
       memberMemory: 'Members announce their memory, which limits the size of the configuration and its history.',
     },
   },

@@ -31,7 +31,9 @@ beforeAll(async () => {
 beforeEach(async () => {
   await startStoppedNodes(cluster);
   await cluster.waitAllListedReady();
-  const { status, body } = await cluster.node('n1').call('PUT', '/v1/config?wait=all', { body: initialConfig });
+  const { status, body } = await cluster
+    .node('n1')
+    .call('PUT', '/v1/config?wait=all&changeApps=*', { body: initialConfig });
   if (status !== 200) throw new Error(`cannot restore the configuration: ${JSON.stringify(body)}`);
   await waitFor('three healthy backends', async () => (await run('health')).stdout.match(/b\d +up/g)?.length === 3);
 });

@@ -33,7 +33,7 @@ it('finds a flooding client, a slow path and a failing one on all nodes, and a s
     listeners: [{ name: 'web', port: 8080, protocol: 'http', trustedProxies: ['127.0.0.1'], routes }],
     pools: [{ name: 'shop', health: { protocol: 'none' }, outlier: null, backends }],
   };
-  const applied = await cluster.node('n1').call('PUT', '/v1/config?wait=all', { body });
+  const applied = await cluster.node('n1').call('PUT', '/v1/config?wait=all&changeApps=*', { body });
   expect(applied.status, JSON.stringify(applied.body)).toBe(200);
 
   const send = (node: ClusterNode, client: string, host: string, path: string) =>

@@ -38,8 +38,8 @@ export const usesPool = ({ pools, routedPools }: AppSummary, pool: string): bool
   pools.includes(pool) || routedPools.includes(pool);
 
 /** A name is not looked up, because a rollback can restore an app that was deleted. */
-export async function findAppName(client: ApiClient, target: string): Promise<string> {
-  return APP_NAME.test(target) ? target : (await findApp(client, target)).name;
+export async function findAppName(client: ApiClient, target: string, query: Query = {}): Promise<string> {
+  return APP_NAME.test(target) ? target : (await findApp(client, target, query)).name;
 }
 
 /** For an argument that has another meaning first, which must not depend on the list of apps. */

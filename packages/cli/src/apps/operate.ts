@@ -39,7 +39,7 @@ export async function deleteApp(
   await showWritten(context, `revision ${written.revision}: deleted app ${name}`, written, options);
 }
 
-/** Without a revision, it undoes the latest shift, or else restores the version before the current one. */
+/** Without a revision, it restores the last version that differs from the current one. */
 export async function rollBackApp(
   context: ApiContext,
   target: string,
@@ -66,6 +66,8 @@ export async function rollBackApp(
   rejectConflicts(planned.apps, options);
   if (planned.kept.length > 0) remark(`Not restored (to include this, add --exact):\n  ${planned.kept.join('\n  ')}`);
   if (options.dryRun === true) return showDone(format, planned.changed ? 'nothing was changed' : 'no changes', planned);
+  // A guard has already undone the last change.
+  if (planned.apps.length === 0) return showDone(format, 'no changes', planned);
   const open = openDecisions(planned.apps, options);
   const { restores, returnsTo } = planned;
   const version = `app ${name} ${returnsTo === undefined ? `as of revision ${restores}` : `with pool ${returnsTo}, as before its shift`}`;

@@ -1,6 +1,6 @@
 /** A compact record of what one log entry changed. History and audit rows are built from it on demand. */
 import type { RowHash } from './hash.ts';
-import type { AuditRow, HistoryRow, Origin, UndoRow } from './rows.ts';
+import type { AuditRow, HistoryRow, Origin, Ownership, UndoRow } from './rows.ts';
 
 /** Describes a change. It must be immutable, because its properties may be read much later. */
 export interface ChangeDescription {
@@ -10,6 +10,7 @@ export interface ChangeDescription {
   readonly summary: string;
   /** The previous rows. Absent if the configuration did not change. */
   readonly undo?: UndoRow;
+  readonly ownership?: Ownership | undefined;
   /** An upper bound on the UTF-8 bytes that this adds to a history row. If absent, the row is hashed to measure it. */
   readonly maxBytes?: number;
   /** Frequent changes hash the JSON of `undo` without building it. */
@@ -57,8 +58,11 @@ export class Change implements Origin {
 
 export function historyRow(change: Change): HistoryRow {
   const { revision, previousRevision, timeMs, author, source, action } = change;
-  const { summary, undo = {} } = change.description;
-  return { revision, previousRevision, timeMs, author, source, action, summary, undo };
+  const { summary, undo = {}, ownership } = change.description;
+  const row = { revision, previousRevision, timeMs, author, source, action, summary, undo };
+  if (ownership === undefined) return row;
+  const { owners, discardsAfter } = ownership;
+  return { ...row, owners, ...(discardsAfter && { discardsAfter }) };
 }
 
 export function auditRow(change: Change): AuditRow {
@@ -89,7 +93,16 @@ export function writeHistoryRow(hash: RowHash, change: Change, summary: string):
   hash.raw(',"undo":');
   if (description.writeUndo === undefined) hash.value(description.undo ?? {});
   else description.writeUndo(hash);
+  if (description.ownership !== undefined) writeOwnership(hash, description.ownership);
   hash.raw('}]');
+}
+
+function writeOwnership(hash: RowHash, { owners, discardsAfter }: Ownership): void {
+  hash.raw(',"owners":');
+  hash.value(owners);
+  if (discardsAfter === undefined) return;
+  hash.raw(',"discardsAfter":');
+  hash.value(discardsAfter);
 }
 
 /** Feeds the JSON of `[index, auditRow(change)]` into the hash without building it. */

@@ -47,7 +47,15 @@ export interface Origin {
   readonly action: string;
 }
 
-export interface HistoryRow extends Omit<Origin, 'index'> {
+/** Whose versions a revision makes. Stored since feature level 12. */
+export interface Ownership {
+  /** `cluster`, or like `app/shop`. Empty if only operational state has changed. */
+  readonly owners: readonly string[];
+  /** By owner: the revision after which a rollback, a guard or an overwrite discards its versions. */
+  readonly discardsAfter?: Readonly<Record<string, number>>;
+}
+
+export interface HistoryRow extends Omit<Origin, 'index'>, Partial<Ownership> {
   readonly revision: number;
   readonly previousRevision: number;
   /** A human-readable summary, e.g. `backend api/b1: weight 100 → 50`. */

@@ -161,7 +161,7 @@ export const WRITES: Readonly<Record<string, (world: World) => Write | Promise<W
     body: { file: { saved: { revision: 0, at: 0 } }, document: await clusterFile(world) },
   }),
   'POST /v1/config/rollback': ({ pick, revisions }) => ({
-    path: '/v1/config/rollback',
+    path: '/v1/config/rollback?changeApps=*',
     body: { revision: pick(revisions.slice(-4)), exact: true },
     isException: true,
   }),

@@ -139,6 +139,12 @@ const revisionFields = {
   source: string('Address of the client.'),
   action: string('For example `config.replace`.'),
   summary: string(),
+  owners: optional(
+    strings(
+      'Those that got a new version: `cluster`, or like `app/shop`. Absent for revisions below feature level 12.',
+    ),
+  ),
+  isDiscarded: optional(boolean('With `app`: true if a guard, a rollback or an overwrite has discarded this version.')),
 };
 
 export const RevisionSchema = object(revisionFields);

@@ -3,8 +3,9 @@
  * time.
  */
 import type { Command } from 'commander';
-import type { AuditEntry, RevisionSummary } from '@flotilla/shared';
-import { findApp } from '../../apps/index.ts';
+import { type AuditEntry, EXIT, type RevisionSummary } from '@flotilla/shared';
+import { appOption, findApp, findAppName } from '../../apps/index.ts';
+import { CliError } from '../../cli-error.ts';
 import { type ApiClient, LOCAL_READ, type Query } from '../../client/index.ts';
 import { apiCommand, numberBetween, parseWhen, wholeNumber } from '../../command-base/index.ts';
 import { FLOTILLA } from '../../invocation.ts';
@@ -38,53 +39,59 @@ const HISTORY_COLUMNS: readonly Column<RevisionSummary>[] = [
   { title: 'revision', get: (row) => row.revision },
   { title: 'at', get: (row) => time(row.at) },
   { title: 'who', get: (row) => row.author },
+  { title: 'state', get: (row) => (row.isDiscarded === true ? 'discarded' : null), isOptional: true },
   { title: 'what', get: (row) => row.summary },
 ];
 
 /** Tells an app from a revision, so that a mistyped number remains a usage error. */
 export const STARTS_LIKE_APP = /^[a-z]/i;
 
-async function readHistory(client: ApiClient, app: string | undefined, options: JournalOptions) {
-  if (app === undefined) return client.get('GET /v1/config/history', { query: queryOf(options) });
-  const query = queryOf({ ...options, limit: HISTORY_MAX_COUNT });
-  const history = await client.get('GET /v1/config/history', { query });
-  const reading = options.local === true ? LOCAL_READ : {};
-  const { name } = await findApp(client, app, reading);
-  const { versions } = await client.get('GET /v1/apps/:name', { params: { name }, query: reading });
-  const items = history.items.filter(({ revision }) => versions.some((version) => version.revision === revision));
-  return { ...history, items: items.slice(0, options.limit) };
+async function readHistory(client: ApiClient, target: string | undefined, options: JournalOptions) {
+  const app = target === undefined ? undefined : await findAppName(client, target, readingOf(options));
+  const history = await client.get('GET /v1/config/history', { query: { ...queryOf(options), app } });
+  const isFiltered = (options.by ?? options.since ?? options.until) !== undefined;
+  // This reports a name that no app has.
+  if (app !== undefined && history.items.length === 0 && !isFiltered) await findApp(client, app, readingOf(options));
+  return history;
 }
+
+const readingOf = ({ local }: JournalOptions): Query => (local === true ? LOCAL_READ : {});
 
 export function historyCommand(): Command {
   return journalCommand('history', 'List configuration revisions, or show the changes in one revision')
     .argument('[revision]', 'revision to show; or the name or host of an app, to list its versions')
-    .run(async ({ client, format }, target: string | undefined, options: JournalOptions) => {
-      if (target === undefined || STARTS_LIKE_APP.test(target)) {
-        const value = await readHistory(client, target, options);
-        return show(renderList(format, { value, rows: value.items, columns: HISTORY_COLUMNS }));
-      }
-      const revision = wholeNumber(target);
-      const details = await client.get('GET /v1/config/history/:revision', {
-        params: { revision },
-        query: options.local === true ? LOCAL_READ : {},
-      });
-      if (format !== 'table') return show(renderValue(format, details));
-      const fields = [
-        ['revision', revision],
-        ['at', details.at === undefined ? null : time(details.at)],
-        ['who', details.author],
-        ['what', details.summary],
-      ] as const;
-      const { renderDiff } = await import('../../output/diff.ts');
-      const changes =
-        details.diff === null
-          ? 'the changes in this revision are no longer stored'
-          : renderDiff(details.diff) || 'no changes';
-      return show(
-        `${renderRecord(format, details, fields)}\n\n${changes}\n\nTo see the full configuration: ${FLOTILLA} get config --revision ${revision}`,
-      );
-    })
-    .examples('history', 'history --by alice --since 2h', 'history 42', 'history shop');
+    .addOption(appOption('list only the versions of this app, which may have been deleted'))
+    .run(
+      async ({ client, format }, target: string | undefined, options: JournalOptions & { readonly app?: string }) => {
+        if (target !== undefined && options.app !== undefined)
+          throw new CliError(EXIT.usage, '--app lists versions, so it takes no argument; omit one of the two');
+        if (target === undefined || STARTS_LIKE_APP.test(target)) {
+          const value = await readHistory(client, target ?? options.app, options);
+          return show(renderList(format, { value, rows: value.items, columns: HISTORY_COLUMNS }));
+        }
+        const revision = wholeNumber(target);
+        const details = await client.get('GET /v1/config/history/:revision', {
+          params: { revision },
+          query: readingOf(options),
+        });
+        if (format !== 'table') return show(renderValue(format, details));
+        const fields = [
+          ['revision', revision],
+          ['at', details.at === undefined ? null : time(details.at)],
+          ['who', details.author],
+          ['what', details.summary],
+        ] as const;
+        const { renderDiff } = await import('../../output/diff.ts');
+        const changes =
+          details.diff === null
+            ? 'the changes in this revision are no longer stored'
+            : renderDiff(details.diff) || 'no changes';
+        return show(
+          `${renderRecord(format, details, fields)}\n\n${changes}\n\nTo see the full configuration: ${FLOTILLA} get config --revision ${revision}`,
+        );
+      },
+    )
+    .examples('history', 'history --by alice --since 2h', 'history 42', 'history --app shop');
 }
 
 const AUDIT_COLUMNS: readonly Column<AuditEntry>[] = [

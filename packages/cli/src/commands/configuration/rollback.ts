@@ -34,8 +34,8 @@ export function rollbackCommand(): Command {
     .option('--dry-run', 'show the changes without applying them')
     .option('--exact', 'also restore certificates, secrets and backend states (draining, maintenance)')
     .addOption(new Option('--keep-apps', 'restore everything but the apps').conflicts('app'))
-    .option('--merge', 'keep the edits that were made to the app without its file')
-    .addOption(new Option('--overwrite', 'discard those edits').conflicts('merge'))
+    .option('--merge', 'restore an earlier file of the app, and keep the edits that were made without a file')
+    .addOption(new Option('--overwrite', 'restore an earlier file, and discard those edits').conflicts('merge'))
     .addOption(takeOverOption())
     .addOption(waitOption());
   return withGuardOptions(rollback)
@@ -80,8 +80,10 @@ export function rollbackCommand(): Command {
     })
     .examples('rollback 42', 'rollback 42 --keep-apps', 'rollback 42 --yes --exact', 'rollback --app shop')
     .notes(`Certificates, secrets and backend states (draining, maintenance) keep their current values unless you add --exact.
-The apps return to that revision too. If that would open or close one, or remove a login that somebody else has added since,
-the rollback needs a decision: --keep-apps, --change-apps or --exact.`);
+The apps return to that revision too. The rollback needs --keep-apps or --change-apps if it would delete an app, or undo the changes
+of more than one owner. Without --exact, it also does if it would open or close an app, or remove a login that somebody else has added.
+With --app, it returns to the last version that differs, including the certificates in its file. Directly after a guard has undone a
+change, it changes nothing.`);
 }
 
 interface Plan {

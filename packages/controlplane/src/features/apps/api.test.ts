@@ -180,37 +180,35 @@ it('keeps apps in a whole document with keep=apps, and reports errors at their o
   expect((await succeed('GET /v1/apps')).items).toMatchObject([{ name: 'shop', isEdited: false }]);
 });
 
-it.each([
-  ['?keep=certificates,states', {}],
-  ['?keep=certificates,states', { 'user-agent': 'script' }],
-])('removes an app through PUT /v1/config%s only if the request shows that it is meant', async (query, agent) => {
+it.each(['json', 'yaml'])('removes an app through PUT /v1/config as %s only if changeApps names it', async (type) => {
   await succeed('POST /v1/apps', { apps: ['shop', 'blog', 'trial'].map((name) => appOf(name)) });
-  const put = async (dropped: RegExp, { hasMatch = true, type = 'json', more = '' } = {}) => {
+  const put = async (dropped: RegExp, query = '', hasMatch = true) => {
     const [config, { revision }] = [await succeed('GET /v1/config'), await succeed('GET /v1/apps')];
     const body = JSON.stringify(config, (key, value) =>
       ['routes', 'pools'].includes(key) ? value.filter(({ name }: { name: string }) => !dropped.test(name)) : value,
     );
-    const headers = {
-      ...agent,
-      'content-type': `application/${type}`,
-      ...(hasMatch && { 'if-match': `"${revision}"` }),
-    };
-    const { status } = await call(`PUT /v1/config${query || '?'}${more}`, body, { headers });
+    const headers = { 'content-type': `application/${type}`, ...(hasMatch && { 'if-match': `"${revision}"` }) };
+    const { status } = await call(`PUT /v1/config${query}`, body, { headers });
     return [status, (await succeed('GET /v1/apps')).items.length];
   };
-  expect(await put(/trial/, { hasMatch: false })).toEqual([409, 3]);
-  expect(await put(/trial/, { type: 'yaml' })).toEqual([409, 3]);
-  expect(await put(/trial/, { more: '&base=1' })).toEqual([409, 3]);
-  expect(await put(/./)).toEqual([409, 3]);
-  expect(await put(/trial/)).toEqual([200, 2]);
-  expect(await put(/./, { more: '&changeApps=shop' })).toEqual([409, 2]);
-  expect(await put(/./, { more: '&changeApps=shop,blog', hasMatch: false })).toEqual([200, 0]);
+  expect(await put(/trial/, '', false)).toEqual([409, 3]);
+  expect(await put(/trial/)).toEqual([409, 3]);
+  expect(await put(/trial/, '?keep=certificates,states')).toEqual([409, 3]);
+  expect(await put(/trial/, '?changeApps=trial')).toEqual([200, 2]);
+  expect(await put(/./, '?changeApps=shop')).toEqual([409, 2]);
+  expect(await put(/./, '?changeApps=shop,blog', false)).toEqual([200, 0]);
 });
 
-it('replaces the apps too with a plain PUT /v1/config, as earlier releases do', async () => {
+it.each([{}, { exact: true }])('deletes an app in a rollback with %j only if changeApps names it', async (fields) => {
+  const { revision } = await succeed('PUT /v1/apps/blog', appOf('blog'));
   await succeed('PUT /v1/apps/shop', appOf('shop'));
-  await succeed('PUT /v1/config', {});
-  expect((await succeed('GET /v1/apps')).items).toEqual([]);
+  const { body } = await call('POST /v1/config/rollback', { revision, ...fields });
+  expect(body.error.details).toEqual([{ path: 'app shop', message: 'would be deleted' }]);
+  await succeed('POST /v1/config/rollback?changeApps=shop', { revision, ...fields });
+  expect((await succeed('GET /v1/apps')).items).toMatchObject([{ name: 'blog' }]);
+  const { items } = await succeed('GET /v1/config/history?app=shop&limit=2');
+  expect(items).toMatchObject([{ action: 'config.rollback', owners: ['app/shop'] }, { isDiscarded: true }]);
+  await succeed('POST /v1/apps/shop/rollback');
 });
 
 it('lets If-Match with keep=apps ignore the changes of apps, unless the document has them', async () => {

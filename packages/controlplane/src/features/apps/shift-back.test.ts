@@ -43,7 +43,10 @@ it('undoes only the latest of two shifts', () => {
 
 const WITHDRAWN = 'app: sends visitors to pool shop-next again, which was withdrawn after the last shift to it';
 const leadingTo = (pool: string) => ({ ...version('127.0.0.1:3'), backends: ['127.0.0.1:1'], routes: [{ pool }] });
-const rollBack = () => [warningsOf(log.rollBack('shop')).includes(WITHDRAWN), served()?.pool];
+const rollBack = (revision?: number) => [
+  warningsOf(log.rollBack('shop', revision)).includes(WITHDRAWN),
+  served()?.pool,
+];
 
 it('says so if a repeated rollback restores a file with the withdrawn pool', () => {
   for (const pool of ['shop-next', 'shop']) log.apply(leadingTo(pool));
@@ -52,11 +55,11 @@ it('says so if a repeated rollback restores a file with the withdrawn pool', () 
   expect(rollBack()).toEqual([true, 'shop-next']);
 });
 
-it('says so if it undoes the rollback of a file that had followed the shift', () => {
+it('says so if it returns to a discarded file that had followed the shift', () => {
   shift([100]);
-  log.apply(leadingTo('shop-next'), { edits: 'overwrite' });
+  const { revision } = log.apply(leadingTo('shop-next'), { edits: 'overwrite' });
   expect(rollBack()).toEqual([false, 'shop']);
-  expect(rollBack()).toEqual([true, 'shop-next']);
+  expect(rollBack(revision)).toEqual([true, 'shop-next']);
 });
 
 it('says so if it undoes an earlier shift from the withdrawn pool', () => {
@@ -72,10 +75,16 @@ it('does not call a pool withdrawn that returns with its deleted app', () => {
   expect(rollBack()).toEqual([false, 'shop-next']);
 });
 
-it('restores the earlier file if the shift was undone', () => {
+it('changes nothing if the shift was undone', () => {
   shift([100], 'errors');
-  expect(log.rollBack('shop').restores).toBe(first);
-  expect(hasSecondVersion()).toBe(false);
+  expect([log.rollBack('shop').changed, hasSecondVersion()]).toEqual([false, true]);
+});
+
+it('undoes a later edit before the shift', () => {
+  shift([100]);
+  log.must({ type: 'backend.set', pool: 'shop-next', id: '127-0-0-1-3', weight: 7 });
+  expect([log.rollBack('shop').returnsTo, served()?.pool]).toEqual([undefined, 'shop-next']);
+  expect(log.rollBack('shop').returnsTo).toBe('shop');
 });
 
 it('restores the revision that the user names', () => {

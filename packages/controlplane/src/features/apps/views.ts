@@ -9,24 +9,17 @@ import { backendIds } from '../configuration/state/index.ts';
 import { currentDeployments } from '../deployments/index.ts';
 import { type DeploymentRow, viewOf } from '../deployments/state/index.ts';
 import { type NodePorts, urlOf } from './resources/client-ports.ts';
-import { editsOf } from './resources/edits.ts';
 import { isClosed } from './resources/maintenance.ts';
-import { byOrigin, type LiveRoutes, originsOfApp, readSite, routesOfApps, withoutStates } from './resources/site.ts';
+import { byOrigin, type LiveRoutes, originsOfApp, readSite, routesOfApps } from './resources/site.ts';
 import { currentVersion, keyOf, liveApps, namesIn } from './state/rows.ts';
 import type { AppRow } from './state/tables.ts';
-import { appOf, existingApp, provenanceOf, readLiveApp, versionOfApps } from './resources/versions.ts';
+import { appOf, editsOfApp, existingApp, provenanceOf, readLiveApp, versionOfApps } from './resources/versions.ts';
 
 /** Comparing an app with its resources takes most of the time of a list, and rows are immutable. */
 const comparisons = new DigestCache<boolean>();
 
-function liveEdits(state: ReadonlyState, routes: LiveRoutes, row: AppRow) {
-  const { current, site } = readLiveApp(state, routes, row);
-  // The certificates of the version before a rollback are only read to detect what a file would undo.
-  const certificates = Object.fromEntries(
-    Object.entries(site.certificates).filter(([name]) => Object.hasOwn(current.certificates, name)),
-  );
-  return editsOf(withoutStates(current), { ...site, certificates });
-}
+const liveEdits = (state: ReadonlyState, routes: LiveRoutes, row: AppRow) =>
+  editsOfApp(readLiveApp(state, routes, row));
 
 function isEdited(state: ReadonlyState, routes: LiveRoutes, row: AppRow): boolean {
   const site = JSON.stringify(readSite(state, byOrigin(originsOfApp(routes, row)), row.owns));

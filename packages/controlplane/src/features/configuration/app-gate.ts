@@ -23,8 +23,6 @@ export const CHANGE_APPS = Type.Optional(
 export interface Intention {
   /** The apps that may lose something, separated by commas, or `*` for all. */
   readonly changeApps?: string | undefined;
-  /** True if a program replaces the whole configuration, including the apps. */
-  readonly isReplacement?: boolean;
 }
 
 export interface AppGate {
@@ -49,12 +47,7 @@ const namesItsPool = (draft: Draft): boolean =>
   draft.type === 'backend.set' || ('kind' in draft && (draft.kind === 'pool' || draft.kind === 'backend'));
 
 /** Throws if the write needs a decision, unless it is a dry run. */
-export async function judgeWrite(
-  context: GateContext,
-  request: FastifyRequest,
-  draft: Draft,
-  intention: Intention = {},
-): Promise<Judgement> {
+export async function judgeWrite(context: GateContext, request: FastifyRequest, draft: Draft): Promise<Judgement> {
   const host = context.host();
   const { dryRun = false, changeApps } = request.query as WriteParameters & Intention;
   const digest = (): string | undefined => callHooks(host.state, 'digestOfApps', host.state)[0];
@@ -66,7 +59,7 @@ export async function judgeWrite(
   // A repeated request must get its first result, whatever it would change now.
   const isRepeated = !dryRun && draft.key !== undefined && hasOutcome(host.state, draft.author ?? '', draft.key);
   const command = { v: 1, ...draft } as ConfigCommand;
-  const affectedApps = isRepeated ? [] : gate.judgeCommand(host.state, command, { ...intention, changeApps });
+  const affectedApps = isRepeated ? [] : gate.judgeCommand(host.state, command, { changeApps });
   if (!dryRun) gate.refuseAffected(affectedApps);
   return { affectedApps, ifApps: digest() };
 }

@@ -5,6 +5,7 @@ import {
   ConfigSchema,
   DOCUMENT_MAX_BYTES,
   documentWithPreviousDefaults,
+  id,
   oneOf,
   schemaAt,
 } from '@flotilla/shared/schema';
@@ -16,16 +17,15 @@ import { filterRows, JOURNAL_PARAMETERS, type JournalQuery } from '../../api/jou
 import { etag } from '../../api/revision.ts';
 import { routeGroup } from '../../api/route.ts';
 import { toYaml } from '../../api/yaml.ts';
-import { clusterLevel, type HistoryRow, type ReadonlyState } from '../../state-machine/index.ts';
+import { clusterLevel, type ReadonlyState } from '../../state-machine/index.ts';
 import { type DocumentContext, replace, type Replacement, rollBack, type Rollback } from './document-writes.ts';
 import { withGuardParameters } from './guard-query.ts';
-import { KEEP_PARAMETERS } from './keep.ts';
+import { KEEP_PARAMETERS, type ListedVersion } from './keep.ts';
 import { storedInput, unpackInput } from './packed-input.ts';
 import { readConfigAt } from './state/history.ts';
 import { InputFileSchema } from './state/inputs.ts';
 import { diffOfRevision } from './state/preview.ts';
 import { readConfig, readHistory, redactConfig } from './state/reads.ts';
-import type { ConfigContext } from './submit.ts';
 
 const RevisionParameters = closed({ revision: Type.Integer({ minimum: 0 }) });
 const RollbackBody = closed({
@@ -40,7 +40,7 @@ const RollbackBody = closed({
   exact: Type.Optional(
     Type.Boolean({
       description:
-        'If true, secrets, certificates and the states of backends (drained, in maintenance) are restored too. Otherwise they keep their current values, and a rollback that would change the maintenance of an app, or remove the newer login of a team, needs `changeApps`.',
+        'If true, secrets, certificates and the states of backends (drained, in maintenance) are restored too. Otherwise they keep their current values, and a rollback that would change the maintenance of an app, or remove the newer login of a team, needs `changeApps`. So does every rollback that would delete an app, or undo the changes of several owners.',
     }),
   ),
 });
@@ -71,7 +71,10 @@ const OwnedQuery = closed({
     Type.Integer({ minimum: 0, description: 'Include what apps have deleted after this revision.' }),
   ),
 });
-const HistoryQuery = closed(JOURNAL_PARAMETERS);
+const HistoryQuery = closed({
+  ...JOURNAL_PARAMETERS,
+  app: Type.Optional(id('Only the versions of this app, which may have been deleted.')),
+});
 
 export function configRoutes(app: FastifyInstance, context: DocumentContext): void {
   const routes = routeGroup(app, context, 'configuration');
@@ -150,14 +153,18 @@ function schemaText(level: number): string {
   return schemaTexts.getOrInsertComputed(level, () => JSON.stringify(editorSchema(schemaAt(ConfigSchema, level))));
 }
 
-function historyRoutes(app: FastifyInstance, context: ConfigContext): void {
+function historyRoutes(app: FastifyInstance, context: DocumentContext): void {
   const routes = routeGroup(app, context, 'configuration');
   routes.read('GET /v1/config/history', {
     summary: 'List revisions, newest first',
     querystring: HistoryQuery,
-    handle(host, request) {
-      const rows = filterRows(readHistory(host.state), request.query as JournalQuery);
-      return list(host, request, rows.map(historyItem));
+    async handle(host, request) {
+      const query = request.query as JournalQuery & { app?: string };
+      const rows: ListedVersion[] =
+        query.app === undefined
+          ? readHistory(host.state)
+          : ((await context.loadAppKeeper())?.historyOfApp(host.state, query.app) ?? []);
+      return list(host, request, filterRows(rows, query).map(historyItem));
     },
   });
   routes.read('GET /v1/config/history/:revision', {
@@ -189,7 +196,8 @@ async function sendDocument(request: FastifyRequest, reply: FastifyReply, docume
   return reply.type('application/yaml; charset=utf-8').send(text);
 }
 
-function historyItem(row: HistoryRow): RevisionSummary {
-  const { revision, previousRevision, timeMs, author, source, action, summary } = row;
-  return { revision, previousRevision, at: timeMs, author, source, action, summary };
+function historyItem(row: ListedVersion): RevisionSummary {
+  const { revision, previousRevision, timeMs, author, source, action, summary, owners, isDiscarded } = row;
+  const version = { ...(owners && { owners: [...owners] }), ...(isDiscarded === true && { isDiscarded }) };
+  return { revision, previousRevision, at: timeMs, author, source, action, summary, ...version };
 }

@@ -1,16 +1,4 @@
-/**
- * Writes a whole document, and decides what becomes of the apps that it lacks. The first row that applies decides.
- *
- * | the request                                                        | the apps that it lacks |
- * |--------------------------------------------------------------------|------------------------|
- * | has `keep=apps`, or is a file that `apply` stores                  | stay                   |
- * | names them in `changeApps`                                         | are removed            |
- * | is JSON without `keep`, which has always replaced everything       | are removed            |
- * | is an edit: JSON with `If-Match`, which still has some other app   | are removed            |
- * | any other                                                          | refusal                |
- *
- * `If-Match` alone does not show that the client knows of the apps, because `apply` sends it with every file, as YAML.
- */
+/** Writes a whole document. The apps that it lacks stay with `keep=apps`, and are removed only if `changeApps` names them. */
 import { type AffectedApp, type ErrorDetail, FlotillaError } from '@flotilla/shared';
 import { withoutOwned } from '@flotilla/shared/apps';
 import { compact, ConfigSchema, ERRORS_MAX_COUNT } from '@flotilla/shared/schema';
@@ -207,7 +195,7 @@ function withCurrentValues({ context, request }: Exchange, given: unknown) {
   return { ...keepCurrent(state, given, certain), disputes };
 }
 
-/** Applies the table at the top. `apps` is set if they stay. */
+/** `apps` is set if they stay. */
 function treatApps(exchange: Exchange, keeper: AppKeeper, document: unknown) {
   const { context, request } = exchange;
   const { state, revision } = context.host();
@@ -219,11 +207,7 @@ function treatApps(exchange: Exchange, keeper: AppKeeper, document: unknown) {
   const isStale = ifMatch !== undefined && ifMatch !== revision;
   if (isStale && !(staysApart && key === undefined && keeper.isUnchangedFor(state, document, ifMatch)))
     return { doubts: [], ...(staysApart && { apps }) };
-  const isJson = request.headers['content-type']?.startsWith('application/json') === true;
-  const hasRead = request.method === 'PUT' && isJson && ifMatch === revision && (base ?? revision) === revision;
-  const isWhole = request.method === 'PUT' && isJson && keep === '' && base === undefined;
-  const isEdit = isWhole || (hasRead && apps.hasSome);
-  const lacking = staysApart || isEdit ? [] : apps.lacking;
+  const lacking = staysApart ? [] : apps.lacking;
   const unclear = refuseDoubts(
     request,
     'lacking',
@@ -231,13 +215,13 @@ function treatApps(exchange: Exchange, keeper: AppKeeper, document: unknown) {
   );
   // A dry run only reports such apps, and shows the plan in which they stay.
   const stays = staysApart || unclear.length > 0;
-  const copies =
-    isWhole || hasRead || base === revision ? [] : keeper.outdatedCopies(state, stays ? apps.document : document);
+  // `apply` sends `If-Match` and `keep` with every file, however old it is.
+  const hasRead = (base ?? (request.method === 'PUT' && keep === '' ? ifMatch : undefined)) === revision;
+  const copies = hasRead ? [] : keeper.outdatedCopies(state, stays ? apps.document : document);
   return {
     ...(stays && { apps }),
     doubts: [...unclear, ...refuseDoubts(request, 'outdated', copies)],
     ...(isStale && { ifMatch: revision }),
-    isReplacement: isEdit && !staysApart,
   };
 }
 
@@ -265,7 +249,6 @@ async function restore(exchange: Exchange, { revision, keep: words, exact }: Rol
   const host = context.host();
   const keep = exact === true ? words?.filter((word) => word !== 'apps') : KEPT_BY_DEFAULT;
   const command = { type: 'config.rollback', revision, ...(keep && { keep }) } as const;
-  if (keep === undefined) return write(exchange, command);
   return untilCurrent(exchange, async () => {
     const keeper = await context.loadAppKeeper();
     const { state } = host;
@@ -278,9 +261,11 @@ async function restore(exchange: Exchange, { revision, keep: words, exact }: Rol
       // The log has no command for a partial rollback, so the history records a replacement.
       return write(exchange, { type: 'config.replace', isRollback: true, document, ifApps });
     }
-    const undone =
-      keep.includes('states') && keeper?.undoneByRollback(state, config, revision, conditionsOf(exchange).author);
-    const doubts = refuseDoubts(request, 'rollback', undone || []);
+    const { author } = conditionsOf(exchange);
+    const doubts = refuseDoubts(request, 'rollback', [
+      ...(keeper?.appsInRollback(state, config, revision) ?? []),
+      ...(keeper && keep?.includes('states') ? keeper.undoneByRollback(state, config, revision, author) : []),
+    ]);
     return withDoubts(await write(exchange, command), doubts);
   });
 }

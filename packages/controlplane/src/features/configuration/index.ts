@@ -15,7 +15,7 @@ export { DNS_USER, itemUsers } from './item-users.ts';
 export { refuseDoubts } from './document-writes.ts';
 export { examineDelta, examineDocument, type Examined, withPaths } from './examine.ts';
 export { guardOf, type GuardParameters, withGuardParameters } from './guard-query.ts';
-export { KEEP_PARAMETERS, keepCurrentValues, type KeptApps } from './keep.ts';
+export { KEEP_PARAMETERS, keepCurrentValues, type KeptApps, type ListedVersion } from './keep.ts';
 export { refuseAddedLogins } from './login-decisions.ts';
 export { refuseOpeningPlan } from './opened-paths.ts';
 export { secretReader } from './planned-mistakes.ts';

@@ -2,7 +2,7 @@
 import { type AffectedApp, type Config, type ErrorDetail, FlotillaError } from '@flotilla/shared';
 import Type from 'typebox';
 import type { Keyring } from '../../secrets/keyring.ts';
-import type { ReadonlyState } from '../../state-machine/index.ts';
+import type { HistoryRow, ReadonlyState } from '../../state-machine/index.ts';
 import { intentOf } from './intent.ts';
 import type { Kept } from './state/commands.ts';
 import { keepCurrent } from './state/keep-current.ts';
@@ -15,12 +15,14 @@ export interface KeptApps {
   readonly kept: readonly string[];
   /** The apps for whose hosts the document has no routes, or else the teams whose secret or certificate it lacks. */
   readonly lacking: readonly string[];
-  /** Whether it has routes for the host of any app. */
-  readonly hasSome: boolean;
   /** See `ConfigReplace.ifApps`. */
   readonly ifApps: string;
   /** Translates a path in `document` to one in the original. */
   readonly locate: (detail: ErrorDetail) => ErrorDetail;
+}
+
+export interface ListedVersion extends Omit<HistoryRow, 'undo'> {
+  readonly isDiscarded?: boolean;
 }
 
 /** See `apps/cluster-file/cluster-file.ts`. */
@@ -29,6 +31,8 @@ export interface AppKeeper {
   ownedSince(state: ReadonlyState, revision: number): { name: string; keys: string[] }[];
   isUnchangedFor(state: ReadonlyState, document: unknown, revision: number): boolean;
   outdatedCopies(state: ReadonlyState, document: unknown): AffectedApp[];
+  historyOfApp(state: ReadonlyState, name: string): ListedVersion[];
+  appsInRollback(state: ReadonlyState, config: Config, revision: number): AffectedApp[];
   undoneByRollback(state: ReadonlyState, config: Config, revision: number, author: string): AffectedApp[];
 }
 

@@ -38,7 +38,7 @@ beforeAll(async () => {
   [admin, ports] = [callAs(node, ADMIN), await freePorts(2)];
 });
 afterAll(() => cluster.close());
-beforeEach(async () => void (await must(admin('PUT', '/v1/config', documentWith()))));
+beforeEach(async () => void (await must(admin('PUT', '/v1/config?changeApps=*', documentWith()))));
 
 it.for<[string, string, (more: object) => object]>([
   ['PUT', '/v1/config', (more) => documentWith({ ...WWW, ...more })],

@@ -11,7 +11,7 @@ import type { ClusterHost, Draft } from '../../host/cluster-host.ts';
 import { sealDraft } from '../../secrets/seal-draft.ts';
 import { clusterLevel } from '../../state-machine/index.ts';
 import { admit, preview } from './admission.ts';
-import { commitJudged, type GateContext, type Intention, judgeWrite } from './app-gate.ts';
+import { commitJudged, type GateContext, judgeWrite } from './app-gate.ts';
 import { checkBgpNodes } from './bgp-checks.ts';
 import { guardOf, type GuardParameters } from './guard-query.ts';
 import { commitInSteps } from './large-document.ts';
@@ -41,7 +41,7 @@ declare module '../../node/feature-hooks.ts' {
 /** The response of an endpoint that changes the configuration. */
 export type WriteResult = Serialized<WriteResponse> | DryRunResponse;
 
-interface Purpose extends Pick<Intention, 'isReplacement'> {
+interface Purpose {
   /** Set for a rollback that is sent as a document. */
   readonly isRollback?: boolean;
 }
@@ -50,7 +50,7 @@ export async function submit(
   context: ConfigContext,
   request: FastifyRequest,
   reply: FastifyReply,
-  { isReplacement = false, isRollback = false, ...fields }: Draft & Purpose,
+  { isRollback = false, ...fields }: Draft & Purpose,
 ): Promise<WriteResult> {
   const given = fields as Draft;
   const host = context.host();
@@ -68,7 +68,7 @@ export async function submit(
     const found = await Promise.all([context.checkChange(request, given), takenPorts(context, request, given)]);
     checkSingleRoute(host.state, given, force);
     const unchecked = isRollback ? [] : await refuseOpeningDraft(host, sealDraft(context.sealing, given));
-    const { affectedApps } = await judgeWrite(context, request, sealDraft(context.sealing, given), { isReplacement });
+    const { affectedApps } = await judgeWrite(context, request, sealDraft(context.sealing, given));
     const warnings = [...result.warnings, ...unchecked, ...bgpWarnings, ...found.flat()];
     return { ...result, warnings, ...(affectedApps.length > 0 && { affectedApps }) };
   }
@@ -81,7 +81,7 @@ export async function submit(
   const unchecked = isRollback ? [] : await refuseOpeningDraft(host, draft, plan);
   await context.checkChange(request, draft);
   await refuseTakenPorts(context, request, draft);
-  const judge = (key = {}) => judgeWrite(context, request, { ...draft, ...key }, { isReplacement });
+  const judge = (key = {}) => judgeWrite(context, request, { ...draft, ...key });
   const first = await judge();
   const isPartial = isLarge && plan !== null;
   const last = isPartial && draft.type === 'config.replace' ? await commitInSteps(host, draft, plan) : draft;

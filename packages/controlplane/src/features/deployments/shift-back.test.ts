@@ -10,6 +10,7 @@ const OFFICE = { clientIp: ['10.1.0.0/16'] };
 let cluster: TestCluster;
 let admin: Call;
 let httpPort: number | undefined;
+let beforeShift: number;
 
 const apply = (...routes: object[]) =>
   must(
@@ -21,8 +22,8 @@ const apply = (...routes: object[]) =>
     }),
   );
 
-async function rollBack(): Promise<string> {
-  const { warnings = [] } = await must(admin('POST', '/v1/apps/store/rollback', {}));
+async function rollBack(body = {}): Promise<string> {
+  const { warnings = [] } = await must(admin('POST', '/v1/apps/store/rollback', body));
   return JSON.stringify(warnings);
 }
 
@@ -33,7 +34,7 @@ beforeAll(async () => {
 });
 afterAll(() => cluster.close());
 beforeEach(async () => {
-  await apply({ pool: 'blue' });
+  beforeShift = (await apply({ pool: 'blue' })).revision;
   const shift = { route: 'store', to: 'green', steps: [100] };
   const { revision } = await must(admin('POST', '/v1/shifts?guardMs=600000', shift));
   await must(admin('POST', `/v1/guards/${revision}/confirm`));
@@ -44,12 +45,14 @@ it('does not take the return of the visitors for the loss of a clientIp rule', a
 });
 
 it('does not do so either if the file has followed the shift', async () => {
-  await apply({ pool: 'green' });
+  const { revision } = await apply({ pool: 'green' });
   expect(await rollBack()).toBe('[]');
-  expect(await rollBack()).toMatch(/^\[\{"path":"app","message":"sends visitors to pool green again[^"]*"\}\]$/);
+  expect(await rollBack({ revision })).toMatch(
+    /^\[\{"path":"app","message":"sends visitors to pool green again[^"]*"\}\]$/,
+  );
 });
 
 it('warns if the rollback does remove such a rule', async () => {
   await apply({ match: { ...OFFICE, pathPrefix: '/admin' }, pool: 'blue' }, { pool: 'green' });
-  expect(await rollBack()).toContain('without the clientIp condition');
+  expect(await rollBack({ revision: beforeShift })).toContain('without the clientIp condition');
 });

@@ -128,7 +128,7 @@ it('lists a problem for the owner until the file has the decision, and again aft
   const { revision } = await must(admin('GET', '/v1/status'));
   const undos: ((guarded: number) => ReturnType<Call>)[] = [
     (guarded) => admin('POST', `/v1/guards/${guarded}/abort`),
-    () => admin('POST', '/v1/config/rollback', { revision }),
+    () => admin('POST', '/v1/config/rollback?changeApps=wiki', { revision }),
     async () => {
       await must(admin('POST', '/v1/config/rollback', { revision, keep: ['apps'] }));
       return team('POST', `${APP}/rollback`);

@@ -56,7 +56,7 @@ export const RULES: { readonly [E in Endpoint]?: Rule<ApiResponse<E>> } = {
   'DELETE /v1/apps/:name/maintenance': appChange,
 
   'GET /v1/config': { show: view.config },
-  'GET /v1/config/history': { query: `${PERIOD} author`, show: view.history },
+  'GET /v1/config/history': { query: `${PERIOD} author app`, show: view.history },
   'GET /v1/config/history/:revision': { check: check.revision, show: view.revision },
   'GET /v1/listeners': { show: (body, { own }) => ({ ...body, items: view.listeners(body.items, own) }) },
   'GET /v1/pools': { show: view.named('pool') },

@@ -107,9 +107,13 @@ export function written<B extends object>(body: B, call: Call): B {
 
 /** The summary of an admin's change can name other apps too. */
 export function history(body: ApiResponse<'GET /v1/config/history'>, { own }: Call): typeof body {
-  const items = body.items.flatMap((item) => {
+  const isOwn = (owner: string): boolean => owner.startsWith('app/') && own.hasApp(owner.slice('app/'.length));
+  const items = body.items.flatMap(({ owners, ...fields }) => {
+    const item = { ...fields, ...(owners && { owners: owners.filter(isOwn) }) };
     if (own.hasAuthor(item.author, item.at)) return item;
-    return own.hasRevision(item.revision) ? { ...item, source: '', summary: 'an app of this token was changed' } : [];
+    return own.hasRevision(item.revision, owners)
+      ? { ...item, source: '', summary: 'an app of this token was changed' }
+      : [];
   });
   return { ...body, items };
 }

@@ -12,7 +12,11 @@ export function changeConfig(
   previousRevision: number,
 ): Promise<boolean> {
   const undo = ({ revision }: { readonly revision: number }) =>
-    request('POST /v1/config/rollback', { body: { revision: previousRevision, exact: true }, revision });
+    request('POST /v1/config/rollback', {
+      body: { revision: previousRevision, exact: true },
+      query: { changeApps: '*' },
+      revision,
+    });
   return perform({
     run,
     done,

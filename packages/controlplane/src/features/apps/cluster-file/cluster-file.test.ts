@@ -1,7 +1,7 @@
 /** What a rollback would undo of apps. The commands have their own tests in `test/integration`. */
 import { expect, it } from 'vitest';
 import { readRollback } from '../../configuration/state/index.ts';
-import { undoneByRollback } from './cluster-file.ts';
+import { appsInRollback, undoneByRollback } from './cluster-file.ts';
 import { AppLog } from '../testing/app-log.ts';
 import { appOf } from '../testing/samples.ts';
 
@@ -17,10 +17,25 @@ it('finds the login that somebody else has added after the revision of a rollbac
   expect([undone('admin'), undone('team')]).toEqual([['shop'], []]);
 });
 
-it('names a deleted app that a rollback brings back, without asking for a decision', () => {
+const setVia = (log: AppLog, viaName: string) => log.applyCluster({ settings: { viaName } });
+const change = (log: AppLog, name: string) => log.apply(appOf(name, { httpPort: 81 }));
+
+it.for<[string, (log: AppLog) => unknown, Record<string, boolean>]>([
+  ['a setting', (log) => setVia(log, 'wrong'), {}],
+  ['the move of one app to a new listener', (log) => change(log, 'shop'), {}],
+  ['the deletion of one app', (log) => log.delete('shop'), { shop: false }],
+  ['the creation of an app', (log) => log.apply(appOf('new')), { new: true }],
+  ['a setting and an app', (log) => [setVia(log, 'wrong'), change(log, 'shop')], { shop: true }],
+  ['a change and a deletion', (log) => [change(log, 'shop'), log.delete('blog')], { shop: true, blog: true }],
+  [
+    'a setting, beside an app that is as before',
+    (log) => [setVia(log, 'x'), change(log, 'shop'), log.rollBack('shop')],
+    {},
+  ],
+])('lists the apps in the rollback of %s, and whether each needs a decision', ([, write, expected]) => {
   const log = new AppLog();
   const { revision } = log.apply([appOf('shop'), appOf('blog')]);
-  log.delete('shop');
-  const undone = undoneByRollback(log.state, readRollback(log.state, { revision })!, revision, 'admin');
-  expect(undone).toEqual([{ name: 'shop', effects: [expect.stringContaining('--keep-apps')], needsDecision: false }]);
+  write(log);
+  const apps = appsInRollback(log.state, readRollback(log.state, { revision })!, revision);
+  expect(Object.fromEntries(apps.map(({ name, needsDecision }) => [name, needsDecision]))).toEqual(expected);
 });

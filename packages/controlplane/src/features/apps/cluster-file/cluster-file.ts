@@ -2,17 +2,25 @@
 import { accessFilters, type AffectedApp, type Config, isSame } from '@flotilla/shared';
 import { type Owned, partsByKey, withoutBareListeners, withoutOwned } from '@flotilla/shared/apps';
 import type { ReadonlyState } from '../../../state-machine/index.ts';
-import { planDocument, readConfig, readConfigAt, referencesIn, stateAfter } from '../../configuration/state/index.ts';
+import {
+  appOwner,
+  ownershipOfRollback,
+  planDocument,
+  readConfig,
+  readConfigAt,
+  referencesIn,
+  stateAfter,
+} from '../../configuration/state/index.ts';
 import { editsOf } from '../resources/edits.ts';
 import { shapeOf } from './keep-apps.ts';
 import { readRoutes, routesOfApps, type Site, withoutStates } from '../resources/site.ts';
-import { keyOf, liveApps, namesIn } from '../state/rows.ts';
+import { existedAt } from '../state/lifecycle.ts';
+import { everOwned, keyOf, liveApps, namesIn } from '../state/rows.ts';
 import type { AppRow } from '../state/tables.ts';
 import { readLiveApp, siteOfVersion } from '../resources/versions.ts';
 
+export { historyOfApp } from '../resources/version-line.ts';
 export { keepApps } from './keep-apps.ts';
-
-const everOwned = ({ owns, versions }: AppRow): string[] => [...owns, ...versions.flatMap((version) => version.owns)];
 
 const doubt = (name: string, effect: string): AffectedApp => ({ name, effects: [effect], needsDecision: true });
 
@@ -89,7 +97,21 @@ export function outdatedCopies(state: ReadonlyState, document: unknown): Affecte
   return [...returning, ...reverted.map(({ row }) => doubt(row.name, 'would return to an earlier state'))];
 }
 
-/** Finds what a rollback to `config` would undo although it is unlikely to be the change that `author` regrets. */
+/** Lists the apps that a rollback to `config` deletes or changes. A change needs a decision if it is not the only one. */
+export function appsInRollback(state: ReadonlyState, config: Config, revision: number): AffectedApp[] {
+  const owners = new Set(ownershipOfRollback(state, planDocument(state, config), revision).owners);
+  const needsDecision = owners.size > 1;
+  return Array.from(state.apps.entries()).flatMap(([name, row]) => {
+    const isLive = row.removedRevision === undefined;
+    if (isLive && !existedAt(row, revision)) return doubt(name, 'would be deleted');
+    if (!owners.has(appOwner(name))) return [];
+    if (isLive) return needsDecision ? doubt(name, 'would lose its later changes') : [];
+    const effect = 'was deleted since, and is served again. To leave the apps as they are, roll back with --keep-apps';
+    return { name, effects: [effect], needsDecision };
+  });
+}
+
+/** Finds the secrets, maintenance and logins that a rollback to `config` would undo, unless it is to be exact. */
 export function undoneByRollback(
   state: ReadonlyState,
   config: Config,
@@ -115,10 +137,5 @@ export function undoneByRollback(
       `would lose a login or access rule, and ${other.author || 'anonymous'} has changed it since`,
     );
   });
-  // Undoing a deletion is what people roll back for, so it needs no decision.
-  const effects = ['was deleted since, and is served again. To leave the apps as they are, roll back with --keep-apps'];
-  const returning = Array.from(state.apps.entries()).flatMap(([name, { removedRevision = 0, owns }]) =>
-    removedRevision > revision && owns.some((key) => described.has(key)) ? { name, effects, needsDecision: false } : [],
-  );
-  return [...apps, ...secrets, ...returning];
+  return [...apps, ...secrets];
 }

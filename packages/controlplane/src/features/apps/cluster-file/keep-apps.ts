@@ -62,8 +62,7 @@ export function keepApps(state: ReadonlyState, document: unknown, upcoming = NOT
   const ifApps = appsDigest(state);
   const config = shapeOf(document);
   // The write reports the errors of a malformed document.
-  if (config === null)
-    return { document, hosts: new Set(), kept: [], lacking: [], hasSome: false, ifApps, locate: (detail) => detail };
+  if (config === null) return { document, hosts: new Set(), kept: [], lacking: [], ifApps, locate: (detail) => detail };
   const mentioned = new Set(config.listeners.filter(servesHttp).flatMap(({ routes }) => routes.map(siteOf)));
   const omitted = ({ owns }: AppRow): string[] => namesIn(owns, 'host').filter((host) => !mentioned.has(host));
   const rows = liveApps(state).filter((row) => omitted(row).length > 0);
@@ -125,7 +124,6 @@ export function keepApps(state: ReadonlyState, document: unknown, upcoming = NOT
       ...placed.kept,
       ...shared.map(({ list, name }) => `${list}.${name}`),
     ],
-    hasSome: [...mentioned].some((host) => state.appClaims.has(keyOf('host', host))),
   };
 }
 

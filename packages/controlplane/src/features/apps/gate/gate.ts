@@ -38,7 +38,7 @@ export function judgeCommand(state: ReadonlyState, command: ConfigCommand, inten
   const planned = planConfigCommand(state, command);
   if (!planned.ok) return [];
   const named = keysOfRoute(state, command).flatMap((key) => state.appClaims.get(key) ?? []);
-  const isForAll = command.type === 'config.rollback' || intention.isReplacement === true;
+  const isForAll = command.type === 'config.rollback';
   return affectedBy(effectsOf(state, planned.plan, new Set(named)), isForAll ? '*' : intention.changeApps);
 }
 

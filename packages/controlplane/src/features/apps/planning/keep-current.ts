@@ -4,9 +4,9 @@ import { type App, type Certificate, covers } from '@flotilla/shared/apps';
 import { certificateFacts } from '@flotilla/shared/runtime';
 import { KEPT_KEY } from '@flotilla/shared/schema';
 import { backendKey, type ReadonlyState } from '../../../state-machine/index.ts';
-import { readHistory } from '../../configuration/state/index.ts';
 import { certificatePath, joinPath } from '../input/file-paths.ts';
 import { invalidApps } from '../input/parse.ts';
+import { replacedCertificate } from '../resources/past-certificates.ts';
 import { entryOf, type Site, type SitePool } from '../resources/site.ts';
 import type { Wish } from './target.ts';
 
@@ -18,6 +18,8 @@ export interface Keeping {
   readonly wanted: Site;
   readonly applied: Site;
   readonly appliedApp: App | undefined;
+  /** The certificates that a rollback has restored, and that the file replaces again. */
+  readonly overwritten: readonly string[];
   /** Collects the paths that keep their value although the file differs. */
   readonly kept: string[];
 }
@@ -60,8 +62,14 @@ export function changedCertificate(
   if (stored === undefined || !isUsable(stored)) return [withKey(keeping, given, isUsable)];
   if (stored.certPem === given.certPem) return [];
   const applied = appliedApp?.certificates?.find((item) => item.name === name);
+  if (wish.restores !== undefined && applied !== undefined && applied.certPem !== given.certPem) {
+    const earlier = replacedCertificate(state, wish, name, isUsable) ?? withKey(keeping, given, isUsable);
+    const hasExpired = (certificateFacts(earlier.certPem ?? '')?.notAfterMs ?? 0) < Date.now();
+    if (!hasExpired || keeping.exact || !given.keyPem) return earlier.certPem === stored.certPem ? [] : [earlier];
+  }
   const issuedMs = (pem = ''): number => certificateFacts(pem)?.notBeforeMs ?? Number.NaN;
   const isOutdated = stored.keyPem !== '' && issuedMs(given.certPem) < issuedMs(stored.certPem);
+  if (keeping.overwritten.includes(name)) return [given];
   if (prevails(keeping, applied === undefined ? !isOutdated : applied.certPem !== given.certPem)) return [given];
   keeping.kept.push(`certificates.${name}`);
   return [];
@@ -75,8 +83,7 @@ function withKey(
 ): Certificate {
   const { name, keyPem } = given;
   if (keyPem !== KEPT_KEY) return given;
-  const history = wish.restores === undefined ? [] : readHistory(state);
-  const earlier = history.map(({ undo }) => entryOf(undo.certificates ?? {}, name)).find(isUsable);
+  const earlier = replacedCertificate(state, wish, name, isUsable);
   if (earlier) return earlier;
   const path = joinPath(wish.prefix, certificatePath(wish.app, name, '.keyPem'));
   throw invalidApps([{ path, message: `the cluster has no key of certificate "${name}"; apply a file that has it` }]);

@@ -19,6 +19,7 @@ import { currentListeners, refuseUnpublished, withHttpPort } from './default-por
 import { mergeSites, undoneEdits } from '../resources/edits.ts';
 import { changedCertificate, type Keeping, withStates } from './keep-current.ts';
 import { isClosed, type MaintenanceFilter, splitMaintenance, withMaintenance } from '../resources/maintenance.ts';
+import { rolledBackCertificates } from '../resources/past-certificates.ts';
 import { within } from '../input/file-paths.ts';
 import { placeApp, servesOthers } from './place.ts';
 import {
@@ -61,7 +62,7 @@ import {
 
 export function planApp(batch: Batch, wish: Wish): Target {
   const { state, options } = batch;
-  const { app, prefix, restores } = wish;
+  const { app, prefix, restores, pastEdits } = wish;
   const previous = batch.previousOf(wish);
   const live = previous && readLiveApp(state, batch.routes, previous);
   // To a file, a rollback is an edit like any other. To another rollback, it is not.
@@ -79,17 +80,24 @@ export function planApp(batch: Batch, wish: Wish): Target {
   const wanted = expandedSite(expansion, fileOrigins);
 
   const sides = [withoutStates(applied), live?.site ?? EMPTY_SITE, withoutStates(wanted)] as const;
-  const edits = undoneEdits(...sides);
+  const rolledBack = previous && restores === undefined ? rolledBackCertificates(state, previous, app) : [];
+  const edits = [
+    ...(pastEdits ? [] : undoneEdits(...sides)),
+    ...rolledBack.map((name) => ({ path: `certificates.${name}`, kind: 'changed' }) as const),
+  ];
   const hasNewFilters = !isDeepStrictEqual(appliedApp?.filters ?? [], app.filters ?? []);
   const merged = edits.length === 0 ? null : mergeSites(...sides, hasNewFilters);
-  const site = options.edits === 'merge' && merged?.conflicts.length === 0 ? merged.value : sides[2];
+  const restored = pastEdits ? mergeSites(pastEdits.before, pastEdits.after, sides[2], false).value : sides[2];
+  const site = options.edits === 'merge' && merged?.conflicts.length === 0 ? merged.value : restored;
+  const discardsAfter = options.edits === 'overwrite' && edits.length > 0 ? base?.revision : undefined;
 
-  const keeping: Keeping = { state, wish, exact: options.exact === true, wanted, applied, appliedApp, kept: [] };
+  const [exact, overwritten] = [options.exact === true, options.edits === 'merge' ? [] : rolledBack];
+  const keeping: Keeping = { state, wish, exact, wanted, applied, appliedApp, overwritten, kept: [] };
   const filter = live ? live.maintenance : splitMaintenance(readSite(state, byOrigin(taken), []), wanted).filter;
   const keepsMaintenance = !keeping.exact && (restores !== undefined || !changesMaintenance(appliedApp, app));
   if (filter !== null && keepsMaintenance) keeping.kept.push(`apps.${app.app}.maintenance`);
   const served = withMaintenance(site, keepsMaintenance ? filter : null);
-  const known = new Map([...(live?.origins ?? []), ...fileOrigins]);
+  const known = new Map([...(pastEdits?.origins ?? []), ...(live?.origins ?? []), ...fileOrigins]);
   const origins = targetOrigins(served, known, { placement, wanted });
 
   const replaced = replacedItems(batch, app, taken);
@@ -115,6 +123,7 @@ export function planApp(batch: Batch, wish: Wish): Target {
       changedCertificate(keeping, name, entry),
     ),
     listener,
+    discardsAfter: wish.discardsAfter ?? discardsAfter,
     leftovers: inherited.filter((key) => !owns.has(key)),
     conflicts: merged?.conflicts ?? [],
     takesOver: [

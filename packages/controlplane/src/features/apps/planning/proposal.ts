@@ -2,8 +2,7 @@
 import { type AppOutcome, type ErrorDetail, isSame, rewordMessage } from '@flotilla/shared';
 import type { ReadonlyState } from '../../../state-machine/index.ts';
 import { refuseAddedLogins } from '../../configuration/index.ts';
-import { changedNames, type Delta } from '../../configuration/state/index.ts';
-import { findPoolReturns, findShiftBack } from '../../deployments/index.ts';
+import { changedNames, type Delta, recordsOwners } from '../../configuration/state/index.ts';
 import { isDefaultPool } from '../../providers/state/index.ts';
 import { Batch, refuseConflicts } from './batch.ts';
 import { buildDelta } from './build-delta.ts';
@@ -13,16 +12,15 @@ import { findLeftovers, previewDelta } from './leftovers.ts';
 import { addedLoginsOfApp } from './logins.ts';
 import type { MaintenanceFilter } from '../resources/maintenance.ts';
 import { mistakesOf } from '../input/mistakes.ts';
-import { invalidApps, parseApp } from '../input/parse.ts';
-import { planApp, planDeletion, planMaintenance, planRoutes } from './plan-app.ts';
+import { invalidApps } from '../input/parse.ts';
+import { planApp, planDeletion, planMaintenance } from './plan-app.ts';
 import { checkNames, reviewTargets } from './review.ts';
 import { type LiveRoutes, routesOfApps } from '../resources/site.ts';
 import type { AppRecord } from '../state/commands.ts';
-import { currentVersion, liveApp, namesIn } from '../state/rows.ts';
-import type { AppRow } from '../state/tables.ts';
+import { namesIn } from '../state/rows.ts';
 import { hostConflicts } from './takeover.ts';
 import type { Options, Target, Wish } from './target.ts';
-import { appOf, existingApp, versionToRestore } from '../resources/versions.ts';
+import { existingApp } from '../resources/versions.ts';
 
 export interface Proposal {
   readonly targets: readonly Target[];
@@ -70,42 +68,6 @@ export function proposeApps(state: ReadonlyState, wishes: readonly Wish[], optio
   return { ...proposal, warnings: [...proposal.warnings, ...found] };
 }
 
-export function proposeRollback(
-  state: ReadonlyState,
-  name: string,
-  revision: number | undefined,
-  options: Options,
-): Proposal {
-  const row = liveApp(state, name);
-  const routes = routesOfApps(state, row ? [row] : []);
-  const shiftBack = row && revision === undefined ? proposeShiftBack(state, row, routes, options) : null;
-  const proposal = shiftBack ?? proposeVersion(state, name, revision, options);
-  const planned = proposal.targets.flatMap(({ origins }) => origins).flatMap((origin) => origin.routes);
-  const { warnings, isSwitch } = findPoolReturns(state, allRoutes(routes), planned);
-  const details = warnings.map((message) => ({ path: 'app', message }));
-  return { ...proposal, isSwitch, warnings: [...details, ...proposal.warnings] };
-}
-
-const allRoutes = (routes: LiveRoutes) => [...routes.values()].flat().flatMap((origin) => origin.routes);
-
-function proposeVersion(state: ReadonlyState, name: string, revision: number | undefined, options: Options): Proposal {
-  const version = versionToRestore(state, name, revision);
-  const parsed = parseApp(appOf(version));
-  if (!parsed.ok) throw invalidApps(parsed.errors);
-  const restores = version.restores !== undefined && version.restores === revision ? revision : version.revision;
-  const proposal = proposeApps(state, [{ ...parsed.value, prefix: '', warnings: [], restores }], options);
-  return { ...proposal, restores, summary: `app ${name} back to revision ${restores}` };
-}
-
-function proposeShiftBack(state: ReadonlyState, row: AppRow, routes: LiveRoutes, options: Options): Proposal | null {
-  const [{ name }, { revision }] = [row, currentVersion(row)];
-  const back = findShiftBack(state, { name, revision, routes: allRoutes(routes) });
-  if (back === null) return null;
-  const proposal = proposalOf(state, routes, [planRoutes(routes, row, back.revert)], options);
-  const summary = `app ${name} back to pool ${back.pool}`;
-  return { ...proposal, restores: revision, returnsTo: back.pool, revertedShift: back.id, summary };
-}
-
 export function proposeDeletion(state: ReadonlyState, name: string, options: Options): Proposal {
   const row = existingApp(state, name);
   return proposalOf(state, routesOfApps(state, [row]), [planDeletion(row)], options);
@@ -125,7 +87,12 @@ export function proposeMaintenance(
   return { ...proposal, summary, ignoresSize: !hasOwnPage };
 }
 
-function proposalOf(state: ReadonlyState, routes: LiveRoutes, targets: readonly Target[], options: Options): Proposal {
+export function proposalOf(
+  state: ReadonlyState,
+  routes: LiveRoutes,
+  targets: readonly Target[],
+  options: Options,
+): Proposal {
   const written = buildDelta(state, routes, targets);
   const { removals, interim, warnings } = findLeftovers(state, routes, targets, { ...options, ...written });
   const records: AppRecord[] = [];
@@ -134,7 +101,9 @@ function proposalOf(state: ReadonlyState, routes: LiveRoutes, targets: readonly 
     const owns = target.owns && [...target.owns, ...(interim.get(target) ?? [])].toSorted();
     const isChanged = written.changed.has(target) || version !== undefined || !isSame(owns, previous?.owns);
     if (previous !== undefined && previous.name !== app.app) records.push({ name: previous.name, owns: null });
-    if (isChanged) records.push({ name: app.app, owns, ...(version && { version }) });
+    const { discardsAfter } = target;
+    const discards = discardsAfter !== undefined && recordsOwners(state) && { discardsAfter };
+    if (isChanged) records.push({ name: app.app, owns, ...(version && { version }), ...discards });
     const change = owns === null ? 'deleted' : previous === undefined ? 'created' : isChanged ? 'changed' : 'unchanged';
     const hosts = app.hosts.map((host) => {
       const origins = target.origins.filter((item) => item.host === host);

@@ -3,7 +3,7 @@ import type { AppOutcome, ErrorDetail, SecretConfig, StoredListener } from '@flo
 import type { App, Certificate } from '@flotilla/shared/apps';
 import type { NodePorts } from '../resources/client-ports.ts';
 import type { ParsedApp } from '../input/parse.ts';
-import type { Origin, SitePool } from '../resources/site.ts';
+import type { Origin, Site, SitePool } from '../resources/site.ts';
 import type { AppRow, VersionContent } from '../state/tables.ts';
 
 /** An app that a request wants to apply. Its private keys are encrypted. */
@@ -13,6 +13,17 @@ export interface Wish extends ParsedApp {
   readonly warnings: readonly ErrorDetail[];
   /** For a rollback, the revision of the version. */
   readonly restores?: number;
+  /** For a rollback, the revision after which versions are discarded. */
+  readonly discardsAfter?: number;
+  /** For a rollback, the edits of the version. They replace the current ones without a decision. */
+  readonly pastEdits?: PastEdits;
+}
+
+export interface PastEdits {
+  /** The site of the version's file, and what was served. Both are without states and maintenance. */
+  readonly before: Site;
+  readonly after: Site;
+  readonly origins: readonly (readonly [name: string, Origin])[];
 }
 
 export interface Options {
@@ -50,6 +61,8 @@ export interface Target extends Pick<AppOutcome, 'edits' | 'conflicts' | 'takesO
   readonly leftovers: readonly string[];
   /** Absent if the current version stays. */
   readonly version?: VersionContent;
+  /** See `AppRecord`. */
+  readonly discardsAfter?: number | undefined;
   readonly kept: readonly string[];
   /** Their paths are those of the app's file. */
   readonly warnings: readonly ErrorDetail[];

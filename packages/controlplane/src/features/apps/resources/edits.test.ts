@@ -41,7 +41,7 @@ describe('operational values', () => {
     expect(backendOf(log)?.state).toBe('maintenance');
   });
 
-  it('keeps a renewed certificate, also in a rollback, unless the file has another', () => {
+  it('keeps a renewed certificate unless the file has another, and restores it in a rollback', () => {
     const pem = () => log.state.certificates.get('own')?.certPem;
     log.apply(shop({ certificates: [first] }));
     log.must({ type: 'resource.put', kind: 'certificate', name: 'own', value: renewed });
@@ -49,7 +49,7 @@ describe('operational values', () => {
     expect([pem(), log.describe('shop').isEdited]).toEqual([renewed.certPem, false]);
     log.apply(shop({ certificates: [third] }));
     log.rollBack('shop');
-    expect([pem(), algorithm()]).toEqual([third.certPem, 'random']);
+    expect([pem(), algorithm()]).toEqual([renewed.certPem, 'random']);
   });
 
   it('restores the certificate of an earlier host in a rollback', () => {

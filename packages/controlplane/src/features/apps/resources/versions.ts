@@ -1,11 +1,12 @@
 /** Reads and writes the stored versions of an app, and compares them with the live resources. */
 import { createHash } from 'node:crypto';
-import { FlotillaError, merge } from '@flotilla/shared';
+import { type ConfigChange, FlotillaError, merge } from '@flotilla/shared';
 import { type App, namesOf, type Resources } from '@flotilla/shared/apps';
 import { AcmeSchema, KEPT_KEY } from '@flotilla/shared/schema';
 import { omitDefaults } from '@flotilla/shared/yaml';
 import type { ReadonlyState } from '../../../state-machine/index.ts';
 import { byCodeUnit } from '../../../state/table.ts';
+import { editsOf } from './edits.ts';
 import { type MaintenanceFilter, splitMaintenance } from './maintenance.ts';
 import {
   byOrigin,
@@ -113,6 +114,15 @@ export function readLiveApp(state: ReadonlyState, routes: LiveRoutes, row: AppRo
   return { origins, current, site, maintenance: filter };
 }
 
+/** The certificates of the file before a rollback are only read to detect what the next file would undo. */
+export function withListedCertificates({ current, site }: LiveApp): Site {
+  const listed = Object.entries(site.certificates).filter(([name]) => Object.hasOwn(current.certificates, name));
+  return { ...site, certificates: Object.fromEntries(listed) };
+}
+
+export const editsOfApp = (live: LiveApp): ConfigChange[] =>
+  editsOf(withoutStates(live.current), withListedCertificates(live));
+
 /** The order of the listeners is not part of an app. */
 const sorted = (hosts: Site['hosts']) => Object.entries(hosts).toSorted(([a], [b]) => byCodeUnit(a, b));
 
@@ -137,26 +147,4 @@ export function versionOfApps(state: ReadonlyState, apps: readonly { readonly ap
     );
   }
   return hash.digest('hex').slice(0, 32);
-}
-
-/** Selects the version that a rollback restores. `revision` may be any revision of the configuration. */
-export function versionToRestore(state: ReadonlyState, name: string, revision: number | undefined): VersionRow {
-  const row = state.apps.get(name) ?? existingApp(state, name);
-  const current = currentVersion(row);
-  const accepted = row.versions.filter(({ undoneRevision }) => undoneRevision === undefined);
-  // Before it was last created, the name may have belonged to another site.
-  const own = accepted.slice(0, accepted.findIndex(({ isFirst }) => isFirst) + 1 || undefined);
-  const previous = row.removedRevision === undefined ? own.find(({ app }) => app !== current.app) : current;
-  const wanted =
-    revision === undefined
-      ? previous
-      : (row.versions.find((item) => item.revision === revision) ??
-        accepted.find((item) => item.revision < revision && revision <= state.meta.revision) ??
-        accepted.find(({ restores }) => restores === revision));
-  if (wanted !== undefined) return wanted;
-  const stored = accepted.map((item) => item.revision).join(', ');
-  const which = revision === undefined ? 'no earlier version' : `no stored version of revision ${revision}`;
-  throw new FlotillaError('NOT_FOUND', `app ${name} has ${which}`, {
-    hint: `Name one of the stored revisions: ${stored}.`,
-  });
 }

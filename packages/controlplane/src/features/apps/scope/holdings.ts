@@ -83,10 +83,13 @@ export class Holdings {
   }
 
   /** Whether a revision has given one of the apps a new version, whoever made it. */
-  hasRevision(revision: number): boolean {
-    return [...this.state.apps.entries()].some(
-      ([name, { versions }]) => this.hasApp(name) && versions.some((each) => each.revision === revision),
-    );
+  hasRevision(revision: number, owners: readonly string[] = []): boolean {
+    // What precedes the stored files may be of an earlier app with the same name.
+    const isVersion = ({ name, versions }: AppRow): boolean =>
+      versions.some(
+        (each) => each.revision === revision || (each.revision < revision && owners.includes(`app/${name}`)),
+      );
+    return [...this.state.apps.entries()].some(([name, row]) => this.hasApp(name) && isVersion(row));
   }
 
   hasToken(name: string): boolean {

@@ -3,10 +3,15 @@ import { isObject, isSame } from '@flotilla/shared';
 import { type Context, ok, refuse } from '../../../state/context.ts';
 import { callHooks } from '../../../state/feature.ts';
 import type { CommandResult } from '../../../state/result.ts';
+import type { Ownership } from '../../../state/rows.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
+import { byCodeUnit } from '../../../state/table.ts';
 import {
+  appOwner,
   commitPlan,
+  type ConfigPlan,
   isEmptyPlan,
+  ownersOfPlan,
   planConfigCommand,
   planDelta,
   revisionMismatchOf,
@@ -51,14 +56,32 @@ export function applyAppChange(context: Context, command: AppChange): CommandRes
   const restoredPools = records.flatMap(({ name, owns, version }) =>
     version?.restores === undefined ? [] : namesIn([...(owns ?? []), ...(liveApp(state, name)?.owns ?? [])], 'pool'),
   );
+  const ownership = ownershipOf(state, command, planned.plan);
   writeApps(
     state,
     records.map((record) => rowAfter(context, record)),
   );
-  commitPlan(context, planned.plan, records.length === 1 ? `app ${records[0]?.name}` : 'config', summary);
+  const target = records.length === 1 ? `app ${records[0]?.name}` : 'config';
+  commitPlan(context, planned.plan, { target, summary, ownership });
   if (restoredPools.length > 0) callHooks(state, 'onAppRolledBack', context, restoredPools);
   if (records.some(({ owns }) => owns === null)) evictRemoved(state);
   return ok(context, true, created);
+}
+
+/** A record that only changes operational state, such as maintenance, makes no version. */
+function ownershipOf(state: ReadonlyState, { records, document }: AppChange, plan: ConfigPlan): Ownership {
+  const ofApps = records
+    .filter(({ owns, version, discardsAfter }) => owns === null || (version ?? discardsAfter) !== undefined)
+    .map(({ name }) => appOwner(name));
+  const claimed = records.flatMap(({ name, owns }) => (owns ?? []).map((key) => [key, appOwner(name)] as const));
+  const ofDocument = document === undefined ? [] : ownersOfPlan(state, plan, new Map(claimed));
+  const discards = records.flatMap(({ name, discardsAfter }) =>
+    discardsAfter === undefined ? [] : [[appOwner(name), discardsAfter] as const],
+  );
+  return {
+    owners: [...new Set([...ofApps, ...ofDocument])].sort(byCodeUnit),
+    ...(discards.length > 0 && { discardsAfter: Object.fromEntries(discards) }),
+  };
 }
 
 function ownershipObstacle(state: ReadonlyState, command: AppChange): string | null {

@@ -10,6 +10,8 @@ export interface AppRecord {
   readonly owns: readonly string[] | null;
   /** Absent if the app itself stays the same, as for maintenance. */
   readonly version?: VersionContent;
+  /** Since level 12, for a rollback or an overwrite: the revision after which the versions of the app are discarded. */
+  readonly discardsAfter?: number;
 }
 
 /** Changes the resources and the rows of apps in one revision. */

@@ -1,6 +1,6 @@
 /** Registers the tables and the command of apps with the replicated state machine. */
 import { LEVEL_OF } from '@flotilla/shared';
-import { closed, GuardSchema, id } from '@flotilla/shared/schema';
+import { closed, GuardSchema, id, since } from '@flotilla/shared/schema';
 import Type from 'typebox';
 import { commandSchema, countField, textField } from '../../../state/command-schema.ts';
 import type { StateFeature } from '../../../state/feature.ts';
@@ -8,7 +8,7 @@ import { Table } from '../../../state/table.ts';
 import { DeltaSchema, redactDocument } from '../../configuration/state/index.ts';
 import { applyAppChange } from './apply.ts';
 import { type AppChange, NO_CHANGE } from './commands.ts';
-import { removeEmptyApps, restoreAppsOf, undoVersions } from './lifecycle.ts';
+import { keysReleasedSince, removeEmptyApps, restoreAppsOf, undoVersions } from './lifecycle.ts';
 import { appsDigest, checkClaims, sizeOfAllVersions } from './rows.ts';
 import type { AppsTables } from './tables.ts';
 
@@ -16,6 +16,7 @@ const RecordSchema = closed({
   name: id('App.'),
   owns: Type.Union([Type.Array(textField), Type.Null()]),
   version: Type.Optional(closed({ app: Type.String(), expansion: Type.String(), restores: Type.Optional(countField) })),
+  discardsAfter: since(12, countField),
 });
 
 export const appsState: StateFeature<AppChange, AppsTables> = {
@@ -49,6 +50,7 @@ export const appsState: StateFeature<AppChange, AppsTables> = {
   afterRollback: restoreAppsOf,
   digestOfApps: appsDigest,
   appOfKey: ({ appClaims }, key) => appClaims.get(key),
+  keysReleasedSince,
   configurationBytes: sizeOfAllVersions,
   check: checkClaims,
 };

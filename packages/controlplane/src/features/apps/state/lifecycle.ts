@@ -5,7 +5,7 @@ import type { Context } from '../../../state/context.ts';
 import type { UndoRow } from '../../../state/rows.ts';
 import type { ReadonlyState, State } from '../../../state/state.ts';
 import type { ConfigPlan } from '../../configuration/state/index.ts';
-import { currentVersion, keyOf, liveApp, namesIn, withVersion, writeApps } from './rows.ts';
+import { currentVersion, everOwned, keyOf, liveApp, namesIn, withVersion, writeApps } from './rows.ts';
 import type { AppRow, VersionRow } from './tables.ts';
 
 /** The rows of this many removed apps are always kept, and further ones while the history can restore their resources. */
@@ -73,6 +73,22 @@ export function undoVersions({ state, index }: Context, revisions: readonly numb
   writeApps(state, changed);
 }
 
+export const storedVersionAt = ({ versions }: AppRow, at: number): VersionRow | undefined =>
+  versions.find(({ revision, undoneRevision = Infinity }) => revision <= at && at < undoneRevision);
+
+export function existedAt(row: AppRow, revision: number): boolean {
+  const version = storedVersionAt(row, revision);
+  if (version === undefined && row.versions.at(-1)?.isFirst === true) return false;
+  return (version?.removedRevision ?? row.removedRevision ?? Infinity) > revision;
+}
+
+export function keysReleasedSince(state: ReadonlyState, revision: number): [key: string, app: string][] {
+  return allRows(state)
+    .filter((row) => row.index > revision && existedAt(row, revision))
+    .flatMap((row) => everOwned(row).map((key): [string, string] => [key, row.name]))
+    .filter(([key]) => !state.appClaims.has(key));
+}
+
 /**
  * After a rollback of the whole configuration, the apps are those of that revision. Each gets its version of that time
  * back, as in a rollback of the app itself.
@@ -80,16 +96,14 @@ export function undoVersions({ state, index }: Context, revisions: readonly numb
 export function restoreAppsOf(context: Context, revision: number): void {
   const { state, index } = context;
   const hasResources = resourceFinder(state);
-  const isAtRevision = ({ revision: start, undoneRevision = Infinity }: VersionRow): boolean =>
-    start <= revision && revision < undoneRevision;
   const changed = allRows(state).flatMap((row): AppRow | [] => {
-    const { versions, removedRevision } = row;
+    const { removedRevision } = row;
     if ((removedRevision ?? Infinity) <= revision) return [];
-    const [version, current] = [versions.find(isAtRevision), currentVersion(row)];
+    const [version, current] = [storedVersionAt(row, revision), currentVersion(row)];
     // If the version of that time is no longer stored, the differences from the current one count as edits.
-    const existed = version ? (version.removedRevision ?? Infinity) > revision : versions.at(-1)?.isFirst !== true;
     const { app, expansion, owns } = version ?? { ...current, owns: row.owns };
-    if (!existed || !hasResources({ ...row, owns })) return removedRevision === undefined ? removed(row, index) : [];
+    if (!existedAt(row, revision) || !hasResources({ ...row, owns }))
+      return removedRevision === undefined ? removed(row, index) : [];
     if (removedRevision === undefined && app === current.app && expansion === current.expansion) return [];
     return withVersion(context, row, { app, expansion, owns, restores: (version ?? current).revision });
   });

@@ -1,9 +1,9 @@
 /** Reads and writes the rows of apps, and keeps their claims consistent with them. */
 import type { Context } from '../../../state/context.ts';
 import type { ReadonlyState, State } from '../../../state/state.ts';
+import { recordsOwners } from '../../configuration/state/index.ts';
+import { keptVersions, VERSIONS_MAX_COUNT } from './eviction.ts';
 import type { AppRow, VersionContent, VersionRow } from './tables.ts';
-
-const VERSIONS_MAX_COUNT = 6;
 
 export type KeyKind = 'host' | 'pool' | 'certificate' | 'listener';
 
@@ -31,13 +31,15 @@ export const appliedVersion = (row: AppRow): VersionRow =>
   row.versions.find(({ undoneRevision, restores }) => (undoneRevision ?? restores) === undefined) ??
   currentVersion(row);
 
+export const everOwned = ({ owns, versions }: AppRow): string[] => [...owns, ...versions.flatMap((item) => item.owns)];
+
 /** Returns the version with which the app last gained a key, unless that is older than the stored ones. */
 export const gainingVersion = ({ versions }: AppRow, key: string): VersionRow | undefined =>
   versions.find(({ isFirst }, at) => isFirst === true || versions[at + 1]?.owns.includes(key) === false);
 
 /** Returns the row of an app that exists, and has this version as its current one. */
 export function withVersion(
-  { index, timeMs, author }: Context,
+  { state, index, timeMs, author }: Context,
   { name, versions, removedRevision }: AppRow,
   content: Omit<VersionRow, 'revision' | 'at' | 'author'>,
 ): AppRow {
@@ -45,6 +47,7 @@ export function withVersion(
     removedRevision === undefined ? version : { removedRevision, ...version };
   const all = [{ ...content, revision: index, at: timeMs, author }, ...versions.map(ended)];
   const row = { name, index, owns: content.owns, versions: all };
+  if (recordsOwners(state)) return { ...row, versions: keptVersions(state, all, appliedVersion(row)) };
   // The version of the last file is what edits are compared with, however many rollbacks follow it.
   return { ...row, versions: all.filter((version, at) => at < VERSIONS_MAX_COUNT || version === appliedVersion(row)) };
 }

@@ -15,9 +15,9 @@ import {
   proposeApps,
   proposeDeletion,
   proposeMaintenance,
-  proposeRollback,
   refuseUndecided,
 } from '../planning/proposal.ts';
+import { proposeRollback } from '../planning/rollback.ts';
 import { basisOf } from '../state/basis.ts';
 import { liveApps } from '../state/rows.ts';
 import type { Options } from '../planning/target.ts';

@@ -7,8 +7,9 @@ import { CHAR_MAX_BYTES, type ChangeDescription } from '../../../state/change.ts
 import type { Context } from '../../../state/context.ts';
 import type { RowHash } from '../../../state/hash.ts';
 import { recordAudit, recordRevision } from '../../../state/journal.ts';
-import type { UndoRow } from '../../../state/rows.ts';
+import type { Ownership, UndoRow } from '../../../state/rows.ts';
 import { writeBackend } from './backend-rows.ts';
+import { ownerOfKey, recordsOwners } from './changed-owners.ts';
 import { emptyPlan } from './config-plan.ts';
 import type { ConfigPlan, PlannedOk } from './plan-result.ts';
 import type { BackendRow } from './tables.ts';
@@ -25,6 +26,8 @@ export class BackendSetPlan implements PlannedOk, ChangeDescription {
   readonly #key: string;
   readonly #row: BackendRow;
   readonly #config: StoredBackend;
+  /** Set by `commit`. */
+  ownership: Ownership | undefined;
 
   /** `key` and `row` identify the backend. `config` differs from `row.config` only in weight or state. */
   constructor(key: string, row: BackendRow, config: StoredBackend) {
@@ -78,6 +81,7 @@ export class BackendSetPlan implements PlannedOk, ChangeDescription {
     const { config } = this.#row;
     const { id, address, tags } = config;
     let chars = 2 * this.#key.length + id.length + address.length;
+    chars += this.ownership?.owners[0]?.length ?? 0;
     for (const name in config)
       if (!(name in BOUNDED)) chars += JSON.stringify(config[name as keyof StoredBackend]).length;
     for (const name in tags) chars += name.length + (tags[name] as string).length + '"":"",'.length;
@@ -94,6 +98,11 @@ export class BackendSetPlan implements PlannedOk, ChangeDescription {
 
   /** A conditional write always creates a revision, so that only one of several concurrent writers succeeds. */
   commit(context: Context, isConditional: boolean): void {
+    const { state } = context;
+    if (recordsOwners(state)) {
+      const isVersion = this.#config.weight !== this.#row.config.weight && !this.#isDiscovered;
+      this.ownership = { owners: isVersion ? [ownerOfKey(state, `pool/${this.#row.pool}`)] : [] };
+    }
     writeBackend(context, this.#key, this.#config);
     if (this.#isDiscovered && !isConditional) recordAudit(context, this.target, this.summary, this.isWeightOnly);
     else recordRevision(context, this);

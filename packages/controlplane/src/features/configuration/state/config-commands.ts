@@ -10,6 +10,7 @@ import { callHooks } from '../../../state/feature.ts';
 import type { CommandResult } from '../../../state/result.ts';
 import { backendKey, type ReadonlyState } from '../../../state/state.ts';
 import { BackendSetPlan } from './backend-set-plan.ts';
+import { ownershipOfRollback } from './changed-owners.ts';
 import type { BackendSet, ConfigReplace, ConfigRollback, ResourcePut } from './commands.ts';
 import { commitPlan, emptyPlan, isEmptyPlan, planDocument } from './config-plan.ts';
 import { recordInput } from './inputs.ts';
@@ -86,7 +87,10 @@ export function applyConfigCommand(context: Context, command: ConfigCommand): Co
   // A conditional write creates a revision even if nothing changes, so that only one concurrent writer succeeds.
   // One that only stores its input overwrites nothing.
   if (changed || (command.ifMatch !== undefined && input === undefined)) {
-    commitPlan(context, planned.plan, planned.target, changed ? planned.summary : 'no change');
+    const { plan, target } = planned;
+    const ownership =
+      command.type === 'config.rollback' ? ownershipOfRollback(context.state, plan, command.revision) : undefined;
+    commitPlan(context, plan, { target, summary: changed ? planned.summary : 'no change', ownership });
   }
   if (command.type === 'config.rollback') callHooks(context.state, 'afterRollback', context, command.revision);
   if (command.type === 'resource.put' && (command.kind === 'certificate' || givesSecret(command)))

@@ -16,10 +16,11 @@ import type { Context } from '../../../state/context.ts';
 import { endAllVote, isSettingOn } from '../../../state/feature-level.ts';
 import { callHooks } from '../../../state/feature.ts';
 import { recordRevision } from '../../../state/journal.ts';
-import type { ListRows, UndoRow } from '../../../state/rows.ts';
+import type { ListRows, Ownership, UndoRow } from '../../../state/rows.ts';
 import { backendKey, type ReadonlyState, type State } from '../../../state/state.ts';
 import type { Table } from '../../../state/table.ts';
 import { removeBackend, writeBackend } from './backend-rows.ts';
+import { ownersOfPlan, recordsOwners } from './changed-owners.ts';
 import { backendIds, markAllPools } from './found-backends.ts';
 import { KINDS, rowsOf } from './kinds.ts';
 import type { Unchanged } from './partial-document.ts';
@@ -137,8 +138,19 @@ function same(a: unknown, b: unknown): boolean {
   return a === b || (a !== undefined && b !== undefined && JSON.stringify(a) === JSON.stringify(b));
 }
 
+export interface Commit {
+  readonly target: string;
+  readonly summary: string;
+  /** By default, the owners of what the plan writes. */
+  readonly ownership?: Ownership | undefined;
+}
+
 /** Writes the rows, records a new revision and recomputes the affected health verdicts. */
-export function commitPlan(context: Context, plan: ConfigPlan, target: string, summary: string): void {
+export function commitPlan(context: Context, plan: ConfigPlan, commit: Commit): void {
+  const { target, summary } = commit;
+  const ownership = recordsOwners(context.state)
+    ? (commit.ownership ?? { owners: ownersOfPlan(context.state, plan) })
+    : undefined;
   const undo = undoOf(context.state, plan);
   const weightOrStateOnly = isWeightOrStateOnly(context.state, plan);
   // Weights and states need no new snapshot of their pool.
@@ -146,7 +158,7 @@ export function commitPlan(context: Context, plan: ConfigPlan, target: string, s
     for (const key in plan.backends) writeBackend(context, key, plan.backends[key] as StoredBackend);
   const toReview = weightOrStateOnly ? [] : commitStructure(context, plan);
   if (!weightOrStateOnly) callHooks(context.state, 'afterPlan', context, plan, undo);
-  recordRevision(context, { target, summary, undo });
+  recordRevision(context, { target, summary, undo, ownership });
   for (const key of toReview) callHooks(context.state, 'reviewBackend', context, key);
 }
 

@@ -1,9 +1,10 @@
 /** Reconstructs earlier documents from undo records, and previews future documents from plans. */
 import { type Config, LIST_NAMES, type ListName } from '@flotilla/shared';
 import { NEWEST_LEVEL } from '@flotilla/shared/schema';
+import { emptyPlan } from './config-plan.ts';
 import { KINDS } from './kinds.ts';
 import type { ConfigPlan } from './plan-result.ts';
-import { poolsIn } from './planned-state.ts';
+import { poolsIn, stateAfter } from './planned-state.ts';
 import { type Overlay, readConfig, readHistory, readSettings, steeringOf, steeringPart } from './reads.ts';
 import type { ListRows } from '../../../state/rows.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
@@ -21,14 +22,24 @@ export function readConfigAt(state: ReadonlyState, revision: number, level = NEW
   );
 }
 
+/** Shows the tables of the document as they were at a revision, which must be in the history. */
+export function stateAt(state: ReadonlyState, revision: number): ReadonlyState {
+  const undos = readHistory(state).flatMap((row) => (row.revision > revision ? row.undo : []));
+  return stateAfter(state, { ...emptyPlan(), ...mergedOverlay(undos) });
+}
+
 /** Returns the current document with the overlays applied in order. A null row in an overlay deletes that row. */
 export function readDocument(state: ReadonlyState, overlays: readonly Overlay[], level = NEWEST_LEVEL): Config {
+  return readConfig(state, level, mergedOverlay(overlays));
+}
+
+function mergedOverlay(overlays: readonly Overlay[]): Record<string, object> {
   const merged: Record<string, object> = {};
   for (const [part, rows] of overlays.flatMap((overlay) => Object.entries(overlay))) {
     const isSingleRow = part === 'settings' || part === 'steering';
     if (rows) merged[part] = isSingleRow ? rows : Object.assign(merged[part] ?? {}, rows);
   }
-  return readConfig(state, level, merged);
+  return merged;
 }
 
 /**

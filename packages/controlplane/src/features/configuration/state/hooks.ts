@@ -39,6 +39,8 @@ export interface ConfigurationHooks {
   readonly digestOfApps?: (state: ReadonlyState) => string;
   /** Returns the name of the app that owns a key such as `host/shop.example.com`, if any. */
   readonly appOfKey?: (state: ReadonlyState, key: string) => string | undefined;
+  /** Returns the keys that no app owns now, but that one may have owned at the revision, each with that app. */
+  readonly keysReleasedSince?: (state: ReadonlyState, revision: number) => (readonly [key: string, app: string])[];
   /** Called before the row of a pool is written, or removed if `next` is null. */
   readonly beforePoolChanges?: (context: Context, name: string, next: PoolRow | null) => void;
   /** Called after a plan has written or removed a pool and its backends. */

@@ -39,11 +39,12 @@ export {
 } from './addresses.ts';
 export { removeBackend, writeBackend } from './backend-rows.ts';
 export { changedNames } from './changed-names.ts';
+export { appOwner, ownershipOfRollback, ownershipOfUndo, ownersOfPlan, recordsOwners } from './changed-owners.ts';
 export { planConfigCommand, revisionMismatchOf } from './config-commands.ts';
 export { commitPlan, isEmptyPlan, planDocument, undoOf } from './config-plan.ts';
 export { type Delta, type DeltaRows, DeltaSchema, EMPTY_DELTA, planDelta, planDeltaRows } from './delta.ts';
 export { backendIds, discoveredId, isDiscovered, markPool, readDiscover } from './found-backends.ts';
-export { readConfigAt, readDocument, readPlannedParts } from './history.ts';
+export { readConfigAt, readDocument, readPlannedParts, stateAt } from './history.ts';
 export type * from './hooks.ts';
 export { undoInputs } from './inputs.ts';
 export {

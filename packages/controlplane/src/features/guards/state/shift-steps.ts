@@ -43,7 +43,7 @@ export function advanceShift(given: Context, row: GuardRow, evidence: readonly s
     endGuard(context, { ...row, status: 'inconclusive', evidence: [reason], ...doubt }, reason);
     return true;
   }
-  commitPlan(context, step.plan, 'config', stepSummary(shift));
+  commitPlan(context, step.plan, { target: 'config', summary: stepSummary(shift) });
   // The current rows may include later changes of other routes, which the undo must not revert.
   const listeners = Object.entries(change.before.listeners ?? {}).map(([name, before]) => [
     name,

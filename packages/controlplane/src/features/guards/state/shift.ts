@@ -41,7 +41,7 @@ export function applyShift(context: Context, command: GuardShift): CommandResult
   const summary = `traffic of pool ${shift.from} shifted to ${shift.to}`;
   const obstacle = other ? stillGuarded(other) : startGuard(context, { ...step, summary }, command.guard, shift);
   if (obstacle !== null) return refuse(context, 'CONFLICT', obstacle);
-  commitPlan(context, step.plan, 'config', stepSummary(shift));
+  commitPlan(context, step.plan, { target: 'config', summary: stepSummary(shift) });
   if (shift.edits !== undefined) coverAllSteps(context, shift, shift.edits, resumed);
   announceShift(context, context.index);
   return ok(context, true);

@@ -10,6 +10,7 @@ import {
   certificateNames,
   commitPlan,
   isEmptyPlan,
+  ownershipOfUndo,
   planConfigCommand,
   undoInputs,
 } from '../../configuration/state/index.ts';
@@ -64,8 +65,9 @@ export function undoChange(given: Context, row: GuardRow, cause: Cause, evidence
   ];
   const summary = [`revision ${row.revision} undone: ${reason}`, ...remarks, planned.summary].join('; ');
   const revisions = withTakenOver(context.state, row).map(({ revision }) => revision);
+  const ownership = ownershipOfUndo(context.state, planned.plan, revisions);
   callHooks(context.state, 'beforeGuardUndo', context, revisions, planned.plan);
-  commitPlan(context, planned.plan, 'config', summary);
+  commitPlan(context, planned.plan, { target: 'config', summary, ownership });
   announceRemovals(context, removals);
   undoInputs(context.state, row.revision);
   storeEnded(context, {
