@@ -76,7 +76,6 @@ it('applies, compares, prints, closes, rolls back and deletes an app', async () 
   const input = (await node.run('get', 'app', 'shop')).stdout;
   const again = await flotilla(['apply', '--yes', '-', '-o', 'json', '--commit', 'abcdef0', '-s', node.api], { input });
   expect(JSON.parse(again.stdout)).toMatchObject({ changed: false, serving: true, problems: [] });
-  expect(again.stderr).toContain('--commit is not needed');
 
   await run(0, 'maintenance', '--app', 'shop');
   expect(await apply(0, fileOf('shop', { backends: [backend('b2')] }))).toMatch(/shop.test:\d+\/ is in maintenance/);
@@ -263,7 +262,6 @@ it('applies all apps of a directory or none, with the locations of errors, and k
   const pools = [{ name: 'shared', backends: [backend('b2')] }];
   write('sites/cluster.json', { ...SHARED, pools });
   second('hosts: [two.test]\nroutes: [{ pool: shared }]');
-  expect(await apply(64, directory, '--merge')).toContain('directory of their own');
   write('sites/saved.yaml', '# revision 1 of 2025-01-01T00:00:00.000Z\nsecrets: []');
   expect(await apply(0, directory)).toContain('warning: revision comments do not count');
   await run(0, 'diff', directory);

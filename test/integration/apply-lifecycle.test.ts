@@ -48,7 +48,7 @@ it.runIf(hasRelease(commit))('reverts commits across an upgrade, a key rotation 
   const weightOf = async (name: string) => (await node.call('GET', `/v1/pools/${name}`)).body.backends[0].weight;
   const released = await releasedCode(commit);
   await start(released);
-  const [comment] = (await run(['get', 'config'])).stdout.split('\n');
+  const [comment] = (await run(['get', 'config'], { code: released })).stdout.split('\n');
   const deploy = async (weight: number, rest = {}, options = {}) => {
     writeFileSync(file, `${comment}\n${JSON.stringify({ pools: [pool('ours', weight), pool('theirs', 1)], ...rest })}`);
     git('add', file);

@@ -147,48 +147,22 @@ it('rejects a stale file unless --merge or --overwrite is given', async () => {
   expect(await runOk(['apply', '--yes', '--overwrite', file])).toContain('~ pools.api.backends.b1.weight: 50 → 100');
 });
 
-it('names conflicting fields, and lets the file win them only at a prompt', async () => {
+it('names the fields that cannot be merged', async () => {
   await save();
   await change('b1', { weight: 60 });
   await change('b2', { weight: 61 });
   edit(/(id: b1[^]*?weight:) 100/, '$1 70');
   const refused = await run('apply', '--yes', '--merge', file);
   expect([refused.code, refused.stderr]).toEqual([1, expect.stringContaining('pools.api.backends.b1.weight')]);
-  if (!hasScript) return;
-  expect((await runWithPrompt(`apply ${file}`, 'win the conflicts', 'y\r'))[0]).toBe(0);
-  expect([(await backend('b1')).weight, (await backend('b2')).weight]).toEqual([70, 61]);
+  expect([(await backend('b1')).weight, (await backend('b2')).weight]).toEqual([60, 61]);
 });
 
-it('updates the revision header of an applied file so that it can be applied again', async () => {
+it('replaces the configuration with the first file that has no comment, but keeps a drain', async () => {
   await save();
-  for (const weight of [10, 20, 10]) {
-    edit(/(id: b1[^]*?weight:) \d+/, `$1 ${weight}`);
-    const stdout = await runOk(['apply', '--yes', file]);
-    const [, revision] = /revision (\d+)\n$/.exec(stdout) ?? [];
-    expect(readFileSync(file, 'utf8')).toMatch(new RegExp(`^# revision ${revision} of `));
-    expect((await backend('b1')).weight).toBe(weight);
-  }
-});
-
-it('overwrites newer changes if the file is unedited or has no matching revision header', async () => {
-  await save();
-  const saved = readFileSync(file, 'utf8');
-  await change('b3', { weight: 33 });
-  await runOk(['apply', '--yes', file]);
-  expect((await backend('b3')).weight).toBe(100);
-  await change('b3', { weight: 34 });
-  writeFileSync(file, saved);
+  await change('b3', { weight: 34, state: 'draining' });
   edit(/^#.*\n/, '');
-  edit('algorithm: round-robin', 'algorithm: p2c');
   await runOk(['apply', '--yes', file]);
-  expect((await backend('b3')).weight).toBe(100);
-  // The header has a different timestamp, as in a file saved from another cluster.
-  await change('b3', { weight: 35 });
-  writeFileSync(file, saved);
-  edit(/ of \d{4}/, ' of 2001');
-  edit('algorithm: round-robin', 'algorithm: ewma');
-  await runOk(['apply', '--yes', file]);
-  expect((await backend('b3')).weight).toBe(100);
+  expect(await backend('b3')).toMatchObject({ weight: 100, state: 'draining' });
 });
 
 it("keeps another operator's maintenance state when an unedited file is applied without --exact", async () => {

@@ -1,4 +1,5 @@
 /** One demo for all pages that only change its configuration and backends, because a reset is cheaper than a start. */
+import { UNSAVED_FILE } from '@flotilla/shared/apps';
 import { stepsOf } from './page.ts';
 import { repeatCommand, runCommand, startDemo, waitForDemo } from './run.ts';
 import type { Shell } from './shell.ts';
@@ -43,12 +44,15 @@ export class SharedDemo {
     await this.#configure('{}');
     await repeatCommand(this.shell, `curl -s -w '\\n' 'http://127.0.0.1:740[1-3]/ready' | grep -c 'no listeners'`, '3');
     await this.#configure(this.#freshConfig);
+    // Otherwise the reset would count as an edit, which the cluster file of the next page would undo.
+    const applied = `{"file":${JSON.stringify(UNSAVED_FILE)},"document":${this.#freshConfig}}`;
+    await this.#configure(applied, 'POST', `${CONFIG_URL}/inputs`);
     await waitForDemo(this.shell);
     await repeatCommand(this.shell, readConfig, this.#freshConfig);
   }
 
-  async #configure(json: string): Promise<void> {
-    const put = `curl -sS --fail-with-body -X PUT -H 'Content-Type: application/json'`;
-    await repeatCommand(this.shell, `${put} '${CONFIG_URL}?force=true&wait=applied' -d '${json}'`);
+  async #configure(json: string, method = 'PUT', url = CONFIG_URL): Promise<void> {
+    const send = `curl -sS --fail-with-body -X ${method} -H 'Content-Type: application/json'`;
+    await repeatCommand(this.shell, `${send} '${url}?force=true&wait=applied' -d '${json}'`);
   }
 }

@@ -262,10 +262,11 @@ describe.skipIf(!hasTools)('the Debian package', () => {
   }
 
   async function upgradeKeepingData(): Promise<void> {
-    const [before, revision] = [await show('MainPID'), await inContainer('flotilla get config | head -n 1')];
+    const readRevision = () => inContainer('flotilla get config | head -n 1 | cut -d " " -f 3');
+    const [before, revision] = [await show('MainPID'), await readRevision()];
     expect(await install('next/*.deb')).toMatch(/^flotilla: in service/m);
     expect(await show('MainPID')).not.toBe(before);
-    expect(await inContainer('flotilla get config | head -n 1')).toBe(revision);
+    expect(await readRevision()).toBe(revision);
     expect(await inContainer('systemctl is-active flotilla')).toBe('active');
   }
 

@@ -99,7 +99,8 @@ export class Task {
   apply(document: object): Promise<string> {
     const file = join(this.#cluster.directory, 'task.yaml');
     writeFileSync(file, stringify(document));
-    return this.cli('apply', file, '--yes');
+    // The setup of each task is an edit of the shared cluster.
+    return this.cli('apply', file, '--yes', '--overwrite');
   }
 
   script(run: (env: NodeJS.ProcessEnv) => Promise<void>): Promise<string[]> {

@@ -88,7 +88,9 @@ async function applyClusterFile(scene: AdminScene): Promise<void> {
   else document.setIn(['settings', 'drainPropagationMs'], unwelcomeCount);
   await scene.meanwhile();
   const text = how === 'without revision' ? String(document).replace(/^# revision.*\n/, '') : String(document);
-  const flags = ['merge', 'overwrite'].includes(how) ? [`--${how}`] : [];
+  // Without its comment, the file is compared with the last such file, and may change a value that was edited since.
+  const decision = how === 'without revision' ? 'overwrite' : how;
+  const flags = ['merge', 'overwrite'].includes(decision) ? [`--${decision}`] : [];
   const file = company.services.file('cluster.yaml', text);
   await judged(scene, async () =>
     succeeded('apply', await company.run(company.admin, 'apply', file, '--yes', ...flags)),

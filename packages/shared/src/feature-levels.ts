@@ -157,6 +157,7 @@ export const FEATURE_LEVELS = [
       freeWording: 'The digest ignores the messages, summaries and reasons that the state machine words.',
       ownerVersions:
         'The history names the owners that each revision changes, and discarded versions are evicted first.',
+      appSets: 'Apps can be applied as a set, and a directory stores its cluster file as the base of its next version.',
       memberMemory: 'Members announce their memory, which limits the size of the configuration and its history.',
     },
   },

@@ -101,7 +101,7 @@ async function findFailure(): Promise<void> {
 async function applyFailingHealthCheck(): Promise<void> {
   const apply = async (health: object) => {
     writeFileSync(file, stringify(documentOf(health)));
-    return flotilla(['apply', '--yes', file, '--server', cluster.nodes[0]!.api]);
+    return flotilla(['apply', '--yes', '--overwrite', file, '--server', cluster.nodes[0]!.api]);
   };
   const warning = /warning: no backend of pool plain is up, so its requests get 503: b1: status 404\. .*health\.path/;
   expect(await apply({ path: '/ready' })).toMatchObject({ code: 1, stderr: expect.stringMatching(warning) });
@@ -128,7 +128,7 @@ async function explainWithTwoListeners(): Promise<void> {
       })),
     }),
   );
-  await run('apply', '--yes', file);
+  await run('apply', '--yes', '--overwrite', file);
   expect((await run('explain', 'http://example.com:8081/x')).stdout).toContain('listener office');
   const open = await flotilla(['explain', '/x'], { env: { FLOTILLA_SERVER: cluster.nodes[0]!.api } });
   expect([open.code, open.stderr]).toEqual([64, expect.stringContaining('--listener with one of: shop, office')]);

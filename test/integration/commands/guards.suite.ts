@@ -153,8 +153,7 @@ it('restores a removed route that had requests', async () => {
 it('keeps a harmless change, and reports it as healthy only if it had traffic', async () => {
   await startTraffic('harmless');
   await saveRoute('harmless', { pool: 'b2' });
-  const stdout = await expectRun(apply('--guard', '2s', '--max-latency', '10s', '--max-4xx', '5'), 0, /is healthy\n/);
-  expect(readFileSync(file, 'utf8')).toContain(`# ${/^revision \d+$/m.exec(stdout)![0]} of `);
+  await expectRun(apply('--guard', '2s', '--max-latency', '10s', '--max-4xx', '5'), 0, /is healthy\n/);
   await untilServed('harmless', 'b2');
   await expectRun(apply('--guard', '1s', '--require-healthy'), 0, /no changes\nrevision \d+ is healthy/);
   await saveRoute('idle', { pool: 'b2' });

@@ -130,6 +130,7 @@ export class Site {
     const { edit = (yaml) => yaml, flags = [], code = 0, warning = 'port 80' } = options;
     const directory = `${this.scratch.directory}/${recipe}`;
     mkdirSync(directory, { recursive: true });
+    const decisions = new Set(flags);
     for (const [at, block] of this.#blocks(recipe, 'yaml').entries()) {
       const file = parse(edit(block)) as Record<string, unknown>;
       // All public names get their certificates alike, so only the recipes about them order one.
@@ -137,8 +138,10 @@ export class Site {
       const tls = recipe === 'https' || 'acme' in file ? ordered : { certificate: file['certificate'] ?? 'wildcard' };
       const local = 'app' in file && { httpPort: this.port(80), httpsPort: this.port(443), ...file, ...tls };
       writeFileSync(`${directory}/${at}.json`, JSON.stringify(local || file));
+      // The certificates and secrets that the tests store are edits of the cluster.
+      if (!local) decisions.add('--overwrite');
     }
-    const result = await this.flotilla(['apply', '--yes', ...flags, directory]);
+    const result = await this.flotilla(['apply', '--yes', ...decisions, directory]);
     const output = result.stdout + result.stderr;
     expect(result.code, output).toBe(code);
     // Every recipe may warn that Let's Encrypt would not find the replaced port.

@@ -1,9 +1,19 @@
 /** Applies or compares the files of apps. Only these apps change, unless a directory has parts of a cluster file too. */
 import { type AppDryRunResponse, type AppOutcome, EXIT, type Guard } from '@flotilla/shared';
 import { CliError } from '../cli-error.ts';
-import { type ApiClient, joinQueries } from '../client/index.ts';
+import { type ApiClient, joinQueries, type Query } from '../client/index.ts';
 import { type ApiContext, confirm } from '../command-base/index.ts';
-import { type ConfigFiles, isAppFile, originOf, rejectWarnings } from '../document/index.ts';
+import {
+  COMMENT_IN_DIRECTORY,
+  type ConfigFiles,
+  describeEdits,
+  isAppFile,
+  originOf,
+  refusalError,
+  refusalOf,
+  refusalText,
+  rejectWarnings,
+} from '../document/index.ts';
 import {
   awaitVerdict,
   confirmedApps,
@@ -24,6 +34,7 @@ import {
   rejectConflicts,
   rejectOpenDecisions,
 } from './decisions.ts';
+import { type AppRequest, buildRequest } from './file-request.ts';
 import { AppInput } from './input.ts';
 import type { ApplyOptions } from './options.ts';
 import { awaitCertificates, reportHosts } from './serving.ts';
@@ -40,27 +51,19 @@ interface Run {
 
 function readInput(files: ConfigFiles, options: ApplyOptions): AppInput {
   const input = new AppInput(files, options.expandEnv);
-  const option = options.merge ? '--merge' : options.commit === undefined ? null : '--commit';
-  if (input.cluster !== null && option !== null)
-    throw new CliError(
-      EXIT.usage,
-      `${option} cannot work for the cluster's part of ${files.path}, which replaces what the cluster has. Keep the apps in a directory of their own`,
-    );
   if (!options.overwrite && files.files.some((file) => !isAppFile(file) && originOf(file.text) !== null))
-    input.warn([{ path: '', message: 'revision comments do not count in a directory, so nothing is merged' }]);
-  if (options.commit !== undefined)
-    remark('--commit is not needed for apps: the cluster remembers each by its name, and does not look at Git.');
+    input.warn([{ path: '', message: COMMENT_IN_DIRECTORY }]);
   return input;
 }
 
-/** The parameters that a write shares with its dry run. */
-function contentQuery({ cluster }: AppInput, { force, exact }: Partial<ApplyOptions>): string {
-  return joinQueries({ force, exact, keep: cluster === null || exact ? undefined : 'certificates,states' });
-}
-
-async function preview(client: ApiClient, input: AppInput, options: Partial<ApplyOptions>): Promise<AppDryRunResponse> {
-  const query = joinQueries(contentQuery(input, options), decisionQuery(options), { changeApps: options.changeApps });
-  const body = await input.withLocations(dryRunApps(client, await input.body(), query));
+async function preview(
+  client: ApiClient,
+  input: AppInput,
+  request: AppRequest,
+  options: Partial<ApplyOptions>,
+): Promise<AppDryRunResponse> {
+  const query = joinQueries(request.query, decisionQuery(options), { changeApps: options.changeApps });
+  const body = await input.withLocations(dryRunApps(client, request.body, query));
   // Other apps always stay, so they are no difference between the files and the cluster.
   const kept = body.kept.filter((path) => !/^apps\.[^.]+$/.test(path));
   if (kept.length > 0)
@@ -74,8 +77,8 @@ const changesAnything = ({ changed, apps }: AppDryRunResponse): boolean =>
   changed || apps.some(({ change }) => change !== 'unchanged');
 
 /** Returns the changes, after the edits and the sites that they concern. */
-function describe(body: AppDryRunResponse): string {
-  const decisions = describeDecisions(body.apps);
+function describe(body: AppDryRunResponse, { cluster }: AppRequest): string {
+  const decisions = [...describeDecisions(body.apps), ...(cluster?.edits ? [describeEdits(cluster.edits)] : [])];
   const changes = renderDiff(body.diff);
   if (changes !== '') return [...decisions, ...(decisions.length > 0 ? ['Changes:'] : []), changes].join('\n');
   const stored = body.apps.filter(({ change }) => change !== 'unchanged');
@@ -94,37 +97,38 @@ export async function applyApps(context: ApiContext, files: ConfigFiles, options
   const { client, format } = context;
   const input = readInput(files, options);
   const query = joinQueries({ wait: options.wait }, await guardQuery(client, { ...options, changeApps: undefined }));
-  const planned = await preview(client, input, options);
+  const request = await buildRequest(client, files, input, options);
+  const planned = await preview(client, input, request, options);
   if (options.strict === true) rejectWarnings(input.warnings);
   const open = openDecisions(planned.apps, options);
   const isOpen = Object.keys(open).length > 0;
-  const text = describe(planned);
+  const text = describe(planned, request);
   if (text !== '' && (format === 'table' || options.yes !== true || isOpen)) printerOf(format)(text);
   remarkAffected(planned);
   rejectConflicts(planned.apps, options);
   const isNeeded = changesAnything(planned);
+  const refusal = request.cluster && refusalOf(request.cluster, options, planned.diff.changes.length > 0);
+  if (refusal !== null && options.dryRun !== true) throw refusalError(refusal);
+  if (refusal !== null) warn(`without --dry-run, this fails: ${refusalText(refusal)}`);
   if (options.dryRun === true) return showDone(format, isNeeded ? 'nothing was changed' : 'no changes', planned);
   const run = { context, input, options, query };
+  // The preconditions ensure that exactly the previewed changes are applied. Apps do not depend on the revision.
+  const write = (decided: Query) =>
+    client.call('POST /v1/apps', {
+      query: joinQueries(query, request.query, { ifVersion: planned.version }, decided),
+      yaml: JSON.stringify(request.body),
+      ...(request.cluster && { ifMatch: String(request.cluster.revision ?? planned.revision) }),
+    });
   if (!isNeeded) {
+    // The cluster's files become the base all the same, for example if they have adopted an edit.
+    if (request.cluster !== null) await write(decisionQuery(options));
     if (format === 'table') show('no changes');
     return finish(run, planned, planned);
   }
   if (options.yes === true || !process.stdin.isTTY) rejectOpenDecisions(planned.apps, open);
   if (options.yes !== true) await confirm(questionFor('Apply these changes', open));
-  // The preconditions ensure that exactly the previewed changes are applied. Apps do not depend on the revision.
-  const writing = client.call('POST /v1/apps', {
-    query: joinQueries(
-      query,
-      contentQuery(input, options),
-      {
-        ifVersion: planned.version,
-        changeApps: options.yes === true ? options.changeApps : confirmedApps(planned, options),
-      },
-      decisionQuery({ ...options, ...open }),
-    ),
-    yaml: JSON.stringify(await input.body()),
-    ...(input.cluster && { ifMatch: String(planned.revision) }),
-  });
+  const changeApps = options.yes === true ? options.changeApps : confirmedApps(planned, options);
+  const writing = write(joinQueries({ changeApps }, decisionQuery({ ...options, ...open })));
   const { apps, kept } = planned;
   const written = { apps, kept, ...(await input.withLocations(whenWritten(client, writing, planned.revision))) };
   if (format === 'table') show(summaryOf(written.revision, written.apps));
@@ -225,12 +229,14 @@ export async function diffApps(
   files: ConfigFiles,
   options: ApplyOptions,
 ): Promise<void> {
-  const body = await preview(client, readInput(files, options), {});
+  const input = readInput(files, options);
+  const request = await buildRequest(client, files, input, options);
+  const body = await preview(client, input, request, {});
   remarkAffected(body);
-  const text = describe(body);
+  // A file that only adopts an edit, or joins a set, agrees with the cluster.
+  const differs =
+    body.diff.changes.length > 0 || body.apps.some(({ change }) => ['created', 'deleted'].includes(change));
   if (format !== 'table') show(renderValue(format, { ...body.diff, apps: body.apps }));
-  else if (text !== '') show(text);
-  if (text === '' && body.kept.length === 0) return;
-  if (text === '') remark('The file differs from the cluster, but only in values that apply does not replace.');
-  process.exitCode = EXIT.failure;
+  else if (differs) show(describe(body, request));
+  if (differs) process.exitCode = EXIT.failure;
 }

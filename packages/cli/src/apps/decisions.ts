@@ -22,12 +22,14 @@ export function openDecisions(apps: readonly AppOutcome[], options: DecisionOpti
   };
 }
 
-/** Returns a paragraph for each app that has edits or takes over a site. */
+/** Returns a paragraph for the deleted apps, and one for each app that has edits or takes over a site. */
 export function describeDecisions(apps: readonly AppOutcome[]): string[] {
-  return apps.flatMap(({ name, edits, takesOver }) => [
+  const pruned = apps.flatMap(({ name, change }) => (change === 'deleted' ? name : []));
+  const paragraphs = apps.flatMap(({ name, edits, takesOver }) => [
     ...(edits.length === 0 ? [] : [`Edits of app ${name} since it was applied:\n${renderDiff({ changes: edits })}\n`]),
     ...(takesOver.length === 0 ? [] : [`App ${name} takes over: ${oneLine(takesOver.join(', '))}\n`]),
   ]);
+  return pruned.length === 0 ? paragraphs : [`This deletes app ${pruned.join(', ')}.\n`, ...paragraphs];
 }
 
 /** `action` is the question for a change that needs no decision, without its question mark. */

@@ -12,6 +12,8 @@ export interface RollbackOptions extends GuardOptions, DecisionOptions {
 export interface ApplyOptions extends RollbackOptions {
   readonly expandEnv?: boolean;
   readonly commit?: string;
+  readonly set?: string;
+  readonly prune?: boolean;
   readonly force?: boolean;
   readonly strict?: boolean;
   readonly timeout: number;

@@ -119,7 +119,6 @@ export class ConfigSource {
   readonly text: string;
   readonly path: string;
   readonly warnings: Located[] = [];
-  readonly #options: SourceOptions;
   readonly #files: readonly SourceFile[];
 
   constructor({ path, isDirectory, files }: ConfigFiles, options: SourceOptions = {}) {
@@ -147,21 +146,6 @@ export class ConfigSource {
     this.text = isDirectory ? '' : (files[0]?.text ?? '');
     this.path = path;
     this.#files = files;
-    this.#options = options;
-  }
-
-  /** Whether the document may depend on environment variables. */
-  get hasVariables(): boolean {
-    return this.#options.expandEnv === true && this.text.includes('${');
-  }
-
-  /** Reads another version of the same file, without printing warnings. */
-  withText(text: string): ConfigSource {
-    const { path } = this;
-    const value = parseYaml(text);
-    if (!isObject(value)) throw new FlotillaError('INVALID_CONFIG', `${path} is not a configuration`);
-    const options = { ...this.#options, expandEnv: this.#options.expandEnv ?? false };
-    return new ConfigSource({ path, isDirectory: false, files: [{ name: path, text, value }] }, options);
   }
 
   /** Converts the lenient forms, so that the document can be compared with those of the cluster. */

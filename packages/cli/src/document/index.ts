@@ -2,17 +2,16 @@
 import type { Command } from 'commander';
 
 export * from './app-files.ts';
-export type { Decision } from './apply-rule.ts';
-export type { Comparison } from './concurrent-changes.ts';
+export type { BaseQuery, Comparison } from './cluster-edits.ts';
 export type { ConfigFiles, ConfigSource, Merge } from './config-source.ts';
 export * from './document-file.ts';
-export * from './file-base.ts';
 export * from './owned.ts';
+export * from './refusals.ts';
 export * from './revision-line.ts';
 export * from './strict.ts';
 
 export const loadCheckFile = () => import('./check-file.ts');
-export const loadConcurrentChanges = () => import('./concurrent-changes.ts');
+export const loadClusterEdits = () => import('./cluster-edits.ts');
 export const loadConfigSource = () => import('./config-source.ts');
 
 /** Adds the argument and the options of a command that reads a configuration. */

@@ -1,21 +1,14 @@
 /** Converts between documents and complete configurations, which can be compared and merged. */
-import { type Config, isSame } from '@flotilla/shared';
+import type { Config } from '@flotilla/shared';
 import { compact, ConfigSchema, KEPT_KEY, NEWEST_LEVEL, validateConfig } from '@flotilla/shared/schema';
-import { omitDefaults } from '@flotilla/shared/traversal';
 
 /** Placeholder for a private key or secret that only the cluster has. */
-export const KEY_PLACEHOLDER = '-----BEGIN KEPT PRIVATE KEY-----';
+const KEY_PLACEHOLDER = '-----BEGIN KEPT PRIVATE KEY-----';
 
 /** Returns the configuration with defaults filled in, or null if it is malformed. It may refer to what only apps have. */
 export function normalize(document: unknown): Config | null {
   const validated = validateConfig(document, { get: () => KEY_PLACEHOLDER }, NEWEST_LEVEL, { checksRelations: false });
   return document !== null && validated.ok ? validated.config : null;
-}
-
-/** Whether the pools have all of their defaults or none, as in the output of `get config`. */
-export function hasSavedForm(document: { readonly pools?: unknown }): boolean {
-  const forms = [normalize(document), omitDefaults(ConfigSchema, document) as typeof document];
-  return forms.some((form) => isSame(form?.pools, document.pools));
 }
 
 /** Converts a configuration back to a document. Omits unused fields that a lower feature level would reject. */

@@ -1,4 +1,4 @@
-/** Asks the cluster what its apps own, which a cluster file leaves out. */
+/** Asks the cluster what a cluster file depends on: the parts of apps, which it leaves out, and the feature level. */
 import type { Owned } from '@flotilla/shared/apps';
 import { type ApiClient, joinQueries, nullOn, type Query } from '../client/index.ts';
 
@@ -15,4 +15,9 @@ export async function keepsApps(client: ApiClient): Promise<boolean> {
   if ((await readOwned(client, 0)).length > 0) return true;
   const apps = await client.get('GET /v1/apps').catch(nullIfForbidden);
   return apps !== null && apps.items.length > 0;
+}
+
+export async function readLevel(client: ApiClient): Promise<number> {
+  const { items } = await client.get('GET /v1/members');
+  return Math.min(...items.map(({ featureLevel }) => featureLevel));
 }

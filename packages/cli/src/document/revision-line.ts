@@ -1,10 +1,8 @@
 /**
- * The comment at the top of a saved configuration that records its revision, so that `apply` can detect later changes.
- * It includes the revision's timestamp, because revision numbers are not unique across clusters.
+ * The comment at the top of a saved configuration, which identifies one reading of one revision. It includes the
+ * revision's timestamp, because revision numbers are not unique across clusters.
  */
-import { readFileSync, statSync } from 'node:fs';
-import { errorText } from '@flotilla/shared';
-import { replaceUserFile } from '../files.ts';
+import { randomBytes } from 'node:crypto';
 
 export interface Origin {
   readonly revision: number;
@@ -12,41 +10,29 @@ export interface Origin {
   readonly at: number;
 }
 
-/** No saved file has revision 0, so none is mistaken for a later version of a file without a comment. */
-export const NO_ORIGIN: Origin = { revision: 0, at: 0 };
+export interface Reading extends Origin {
+  /** Tells apart the files of two users who have read the same revision. Comments from before 0.10.0 have none. */
+  readonly copy: string | undefined;
+}
 
 export const isSameOrigin = (a: Origin, b: Origin): boolean => a.revision === b.revision && a.at === b.at;
 
-const LINE = /^# revision (\d{1,16}) of (\d{4}-\d\d-\d\dT[\d:.]+Z)[^\r\n]*/m;
+export const COMMENT_IN_DIRECTORY = 'revision comments do not count in a directory; apply that file by itself';
+
+const COPY_ID_BYTES = 6;
+const LINE = /^# revision (\d{1,16}) of (\d{4}-\d\d-\d\dT[\d:.]+Z)(?:, copy ([0-9a-f]{1,64}))?/m;
 /** Matches the comments and blank lines at the start of a file. */
 const HEAD = /^(?:[ \t]*(?:#[^\n]*)?\r?\n)*/;
 
+/** Each call identifies a new reading. */
 export function revisionLine({ revision, at }: Origin): string {
-  return `# revision ${revision} of ${new Date(at).toISOString()}: apply uses this line to detect later changes`;
+  const copy = randomBytes(COPY_ID_BYTES).toString('hex');
+  return `# revision ${revision} of ${new Date(at).toISOString()}, copy ${copy}: apply uses this line to detect later changes`;
 }
 
 /** Returns null if the file has no revision comment. */
-export function originOf(text: string): Origin | null {
-  const [, revision, time] = LINE.exec(HEAD.exec(text)?.[0] ?? '') ?? [];
+export function originOf(text: string): Reading | null {
+  const [, revision, time, copy] = LINE.exec(HEAD.exec(text)?.[0] ?? '') ?? [];
   const at = Date.parse(time ?? '');
-  return Number.isNaN(at) ? null : { revision: Number(revision), at };
-}
-
-/**
- * Rewrites the revision comment after a successful apply, provided that the file has not changed in the meantime.
- * Returns an error message, or null on success.
- */
-export function renewOrigin(file: string, applied: string, origin: Origin): string | null {
-  try {
-    const stats = statSync(file);
-    // Opening a named pipe again would wait forever for a writer.
-    if (!stats.isFile()) return 'it is not a regular file';
-    const bytes = readFileSync(file);
-    const text = bytes.toString('utf8');
-    if (text.replace(/^\uFEFF/, '') !== applied) return 'the file has changed in the meantime, or is not UTF-8';
-    replaceUserFile(file, text.replace(LINE, revisionLine(origin)), stats.mode & 0o777);
-    return null;
-  } catch (error) {
-    return errorText(error);
-  }
+  return Number.isNaN(at) ? null : { revision: Number(revision), at, copy };
 }

@@ -120,13 +120,6 @@ export const DryRunSchema = object({
   diff: DiffSchema,
   affectedApps,
   kept: optional(strings('Only with `keep`: paths that keep their current value although the document differs.')),
-  doubtful: optional(
-    strings('Those of `kept` that another document has set, so this one may be meant to revert them.'),
-  ),
-  adopted: optional(
-    strings('Secrets, certificates and states for which this is the first document to have what an operator has set.'),
-  ),
-  conflicts: optional(strings('Secrets that both the document and another user have changed since `base` or `input`.')),
 });
 
 export const WriteOrDryRunSchema = Type.Union([WriteSchema, DryRunSchema]);
@@ -205,8 +198,8 @@ const AppliedInputSchema = object({
   id: integer(),
   file: object({
     saved: object(originFields, 'The revision in the first line of the file.'),
-    commit: optional(string('The Git commit, if the file was committed.')),
-    path: optional(string('With `commit`, the path in the repository. Otherwise a hash of the host name and path.')),
+    commit: optional(string('The Git commit, with which the history labels the revision.')),
+    path: optional(string('Tells apart the files that have the same `saved`.')),
     branch: optional(
       object({
         id: string('A hash of the URL of the repository and the name of the branch.'),

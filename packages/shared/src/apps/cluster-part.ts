@@ -7,6 +7,9 @@ import { servesHttp } from './hosts.ts';
 
 const LISTS = { listener: 'listeners', pool: 'pools', certificate: 'certificates', secret: 'secrets' } as const;
 
+/** All cluster files without a revision comment count as this one file. */
+export const UNSAVED_FILE = { saved: { revision: 0, at: 0 }, path: 'unsaved' } as const;
+
 /** The keys of one app each, such as `host/shop.example.com` and `pool/shop`. */
 export type Owned = readonly { readonly keys: readonly string[] }[];
 

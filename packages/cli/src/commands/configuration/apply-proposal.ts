@@ -1,114 +1,79 @@
-/** Builds the request that replaces the configuration with a whole-cluster file, previews it and sends it. */
+/** Builds the request that replaces the configuration with a cluster file, previews it and sends it. */
 import type { DryRunResponse } from '@flotilla/shared';
 import type { ApplyOptions } from '../../apps/index.ts';
-import { type ApiClient, joinQueries } from '../../client/index.ts';
+import { type ApiClient, joinQueries, type Query } from '../../client/index.ts';
 import {
+  type BaseQuery,
   type Comparison,
   type ConfigFiles,
   type ConfigSource,
-  type FileBase,
   keepsApps,
-  loadConcurrentChanges,
+  loadClusterEdits,
   loadConfigSource,
   type Merge,
-  NO_ORIGIN,
-  readFileBase,
 } from '../../document/index.ts';
-import type { GuardOptions } from '../../guards/index.ts';
 import { remark, warn } from '../../output/index.ts';
 
 /** What `apply` and `diff` send to the cluster. */
 export interface Proposal extends Comparison {
   readonly source: ConfigSource;
-  /** Null if the file has no revision comment, or restores a backup. */
-  readonly fileBase: FileBase | null;
+  /** Set if the cluster gets another document than the file. */
   readonly merge: Merge | undefined;
-  readonly own: object;
-  readonly yaml: string;
-  readonly hasApps: boolean;
+  /** The parameters that a write shares with its dry run. */
+  readonly query: Query;
 }
 
-export async function prepare(client: ApiClient, files: ConfigFiles, options: ApplyOptions): Promise<Proposal> {
+/** With `keepsEdits`, the proposal includes the edits that the file would undo. */
+export async function prepare(
+  client: ApiClient,
+  files: ConfigFiles,
+  { expandEnv, exact, force, overwrite }: ApplyOptions,
+  keepsEdits: boolean,
+): Promise<Proposal> {
   const { ConfigSource } = await loadConfigSource();
-  const source = new ConfigSource(files, { expandEnv: options.expandEnv });
-  const own = await source.canonical();
-  const { compareWithCluster } = await loadConcurrentChanges();
-  const fileBase = await readFileBase(client, source, options.commit);
-  const option = options.overwrite === true ? 'overwrite' : options.merge === true ? 'merge' : null;
-  const request = {
-    source,
-    document: own,
-    option,
-    asks: options.yes !== true,
-    isExact: options.exact === true,
-  } as const;
-  const comparison = await compareWithCluster(client, request, fileBase);
-  const merged = comparison.document;
-  return {
-    ...comparison,
-    source,
-    // A backup is not recorded and keeps its comment, so that it can be restored again.
-    fileBase: comparison.decision.action === 'restore' ? null : fileBase,
-    merge: merged && { merged, own },
-    own,
-    yaml: JSON.stringify(merged ?? own),
-    hasApps: await keepsApps(client),
-  };
+  const source = new ConfigSource(files, { expandEnv });
+  const kept = [...(exact === true ? [] : ['certificates', 'states']), ...((await keepsApps(client)) ? ['apps'] : [])];
+  const queryFor = (baseQuery: BaseQuery): Query => ({ ...baseQuery, force, keep: kept.join(',') || undefined });
+  const changesOf = async (document: object, baseQuery: BaseQuery) =>
+    (await client.dryRun('PUT /v1/config', { query: queryFor(baseQuery), yaml: JSON.stringify(document) })).diff
+      .changes;
+  const { compareWithCluster } = await loadClusterEdits();
+  const comparison = await compareWithCluster(client, source, overwrite === true ? null : changesOf);
+  const { own, document, edits, baseQuery } = comparison;
+  const merged = keepsEdits && edits !== undefined ? edits.merged : document;
+  return { ...comparison, source, merge: merged === own ? undefined : { merged, own }, query: queryFor(baseQuery) };
 }
 
-/** Returns the query parameters that make the server keep apps, renewed certificates, rotated secrets and backend states. */
-export function keepQuery({ decision, others, base, hasApps }: Proposal, isExact = false): string {
-  if (isExact) return hasApps ? 'keep=apps' : '';
-  // A merged document has the current values, except where the file changes them. Secrets are the exception,
-  // because only the server can compare their values.
-  const isMerged = decision.action === 'merge' || (decision.action === 'replace' && decision.isMerged);
-  const values = others?.hasSecretValues === false ? [] : isMerged ? ['certificates'] : ['certificates', 'states'];
-  const keep = [...values, ...(hasApps ? ['apps'] : [])];
-  return keep.length === 0 ? '' : `keep=${keep.join(',')}${base === undefined ? '' : `&base=${base}`}`;
+/** Asks the cluster what the proposal would change, without applying it. */
+export function dryRun(
+  client: ApiClient,
+  { source, own, merge, query }: Proposal,
+  { changeApps }: ApplyOptions,
+): Promise<DryRunResponse> {
+  const request = { query: joinQueries(query, { changeApps }), yaml: JSON.stringify(merge?.merged ?? own) };
+  return source.withLocations(client.dryRun('PUT /v1/config', request), merge);
 }
 
-/**
- * Returns how the cluster is to store the file, or null if it is not stored. A file without a revision is stored only if it
- * adopts a value that an operator has set. Otherwise, its revert would look like a file from before that change.
- */
-export const identityOf = ({ fileBase }: Proposal, { adopted = [] }: DryRunResponse): FileBase['identity'] | null =>
-  fileBase?.identity ?? (adopted.length > 0 ? { saved: NO_ORIGIN } : null);
+interface Writing {
+  readonly query: Query;
+  readonly previewed: DryRunResponse;
+  readonly commit: string | undefined;
+}
 
 /**
  * Replaces the configuration, and stores the file as its next base. If-Match ensures that exactly the previewed changes
  * are applied, or none. A change that others made between the comparison and the preview also fails it.
  */
-export async function write(client: ApiClient, proposal: Proposal, query: string, previewed: DryRunResponse) {
-  const { own, merge, yaml, revision, input } = proposal;
-  const options = { query: joinQueries(query, { input }), ifMatch: String(revision ?? previewed.revision) };
-  const file = identityOf(proposal, previewed);
-  if (file === null) return client.call('PUT /v1/config', { ...options, yaml });
-  const body = { file, document: own, merged: merge?.merged };
-  const response = await client.call('POST /v1/config/inputs', { ...options, body });
+export async function write(client: ApiClient, proposal: Proposal, { query, previewed, commit }: Writing) {
+  const { file, own, merge, revision = previewed.revision } = proposal;
+  const response = await client.call('POST /v1/config/inputs', {
+    query: joinQueries(proposal.query, query),
+    ifMatch: String(revision),
+    body: { file: { ...file, commit }, document: own, merged: merge?.merged },
+  });
   // The preview has shown the warnings about the document.
   for (const { path, message } of response.body.warnings ?? []) if (path === 'file') warn(message);
   return response;
-}
-
-export interface DryRunResult {
-  readonly body: DryRunResponse;
-  /** The query parameters with which to apply the previewed changes. */
-  readonly query: string;
-}
-
-/** Asks the cluster what the document would change, without applying it. */
-export async function dryRun(
-  client: ApiClient,
-  proposal: Proposal,
-  query: string,
-  { changeApps }: GuardOptions = {},
-): Promise<DryRunResult> {
-  const { source, merge, yaml } = proposal;
-  const previewing = client.dryRun('PUT /v1/config', {
-    query: joinQueries(query, { input: proposal.input, changeApps }),
-    yaml,
-  });
-  return { body: await source.withLocations(previewing, merge), query };
 }
 
 /** Apps always stay, so they are no difference between the file and the cluster. */

@@ -1,18 +1,22 @@
 /** Handles the requests that change apps. It is loaded with the first one. */
-import { type ErrorDetail, FlotillaError, isObject } from '@flotilla/shared';
-import type { App } from '@flotilla/shared/apps';
+import { type ErrorDetail, FlotillaError, isObject, LEVEL_OF } from '@flotilla/shared';
+import { type App, UNSAVED_FILE } from '@flotilla/shared/apps';
 import { sizeOf, validateConfig } from '@flotilla/shared/schema';
 import { mayConfigure } from '../../api/exchange.ts';
 import { slicer } from '../../node/slicer.ts';
 import { type Sealing, sealDraft } from '../../secrets/seal-draft.ts';
+import { clusterLevel } from '../../state-machine/index.ts';
 import {
   canonicalConfig,
   findContentErrors,
   keepCurrentValues,
+  lastUnsavedInput,
+  packInput,
   refuseDoubts,
   refuseLargeInput,
   withDefaults,
 } from '../configuration/index.ts';
+import { matchesAny } from '../tokens/index.ts';
 import { isUnchangedFor, outdatedCopies } from './cluster-file/cluster-file.ts';
 import { joinPath, within } from './input/file-paths.ts';
 import { maintenanceFilter, type MaintenancePage } from './resources/maintenance.ts';
@@ -21,7 +25,7 @@ import { proposeApps, proposeDeletion, proposeMaintenance } from './planning/pro
 import { proposeRollback } from './planning/rollback.ts';
 import { appCounter, refuseEstimatedGrowth } from './planning/size.ts';
 import { checkFiles } from './scope/scope.ts';
-import { type AppResult, type Exchange, submitApps } from './submit.ts';
+import { type AppParameters, type AppResult, type Exchange, submitApps } from './submit.ts';
 import type { Wish } from './planning/target.ts';
 import { inConfigPaths, proposeWithConfig } from './cluster-file/with-config.ts';
 
@@ -78,26 +82,39 @@ export async function putApp(exchange: Exchange): Promise<AppResult> {
 
 export async function postApps(exchange: Exchange): Promise<AppResult> {
   const { context, request } = exchange;
-  const { apps, config } = request.body as { apps: readonly unknown[]; config?: object };
-  const { keep, base } = request.query as { keep?: string; base?: number };
-  if (config === undefined && (keep ?? base) !== undefined)
-    throw new FlotillaError('BAD_REQUEST', 'keep and base apply only to config; nothing was changed');
+  const { apps, config, merged } = request.body as { apps: readonly unknown[]; config?: object; merged?: object };
+  const { keep, base, set, prune, dryRun } = request.query as AppParameters & { keep?: string; base?: number };
+  if (config === undefined && (keep ?? base ?? merged) !== undefined)
+    throw new FlotillaError('BAD_REQUEST', 'keep, base and merged apply only to config; nothing was changed');
+  if (prune === true && set === undefined)
+    throw new FlotillaError('BAD_REQUEST', 'prune needs the name of a set; nothing was changed');
+  const scope = request.caller?.scope;
+  const pruning = prune === true && { mayPrune: (name: string) => scope === undefined || matchesAny(scope.apps, name) };
   const wishes = await parseWishes(
     exchange,
     apps.map((value, at) => [`apps[${at}]`, value]),
-    config,
+    merged ?? config,
   );
-  const given = config && inConfigPaths(() => withDefaults(context.host().state, canonicalConfig(config) as object));
+  const complete = (document: object): object =>
+    inConfigPaths(() => withDefaults(context.host().state, canonicalConfig(document) as object));
+  const own = config && complete(config);
+  const given = merged ? complete(merged) : own;
+  const { keyring } = context.sealing;
   return submitApps(exchange, {
     usesDefaultGuard: true,
     isUnchanged: (state, revision) => given !== undefined && isUnchangedFor(state, given, revision),
-    propose(state, options) {
+    propose(state, chosen) {
+      const options = { ...chosen, ...pruning };
       if (given === undefined) return proposeApps(state, wishes, options);
-      const current = keepCurrentValues(state, given, { keep, base, keyring: context.sealing.keyring });
+      const parent = base === undefined ? lastUnsavedInput(state) : undefined;
+      const current = keepCurrentValues(state, given, { keep, base, input: parent, keyring });
       const document = inConfigPaths(() => sealed(context.sealing, current.document));
       const proposal = proposeWithConfig(state, wishes, document, options);
       refuseDoubts(request, 'outdated', outdatedCopies(state, given));
-      return { ...proposal, kept: [...current.kept, ...proposal.kept] };
+      const content = dryRun === true || clusterLevel(state) < LEVEL_OF.appSets ? null : packInput(own, keyring);
+      const isEqual = given === own && current.kept.length === 0;
+      const input = content && { file: UNSAVED_FILE, ...(parent !== undefined && { parent }), isEqual, ...content };
+      return { ...proposal, ...(input && { input }), kept: [...current.kept, ...proposal.kept] };
     },
   });
 }

@@ -15,6 +15,7 @@ import Type from 'typebox';
 import { ConfigQuery, idParameter, list, validatedLater } from '../../api/exchange.ts';
 import { routeGroup, type RouteParts } from '../../api/route.ts';
 import { type ConfigContext, KEEP_PARAMETERS, withGuardParameters } from '../configuration/index.ts';
+import { CommitSchema } from '../configuration/state/index.ts';
 import type { NodePorts } from './resources/client-ports.ts';
 import type * as Handlers from './handlers.ts';
 import type { Visitor } from './visits.ts';
@@ -54,6 +55,7 @@ const FileQuery = closed({
       description: 'Records the apps as members of this set. By default, an app stays in its set.',
     }),
   ),
+  commit: Type.Optional({ ...CommitSchema, description: 'The Git commit with which the history labels the revision.' }),
 });
 const AppsBody = closed({
   apps: Type.Array(Type.Unknown(), {
@@ -64,6 +66,12 @@ const AppsBody = closed({
     Type.Object(
       {},
       { additionalProperties: true, description: 'Replaces the rest of the configuration. Other apps stay.' },
+    ),
+  ),
+  merged: Type.Optional(
+    Type.Object(
+      {},
+      { additionalProperties: true, description: 'Is applied instead of `config`, because it also has edits to keep.' },
     ),
   ),
 });
@@ -139,7 +147,8 @@ function writeRoutes(app: FastifyInstance, context: ConfigContext, node: NodePor
     });
   const change = { querystring: withGuardParameters(ChangeQuery) };
   const one = { querystring: FileQuery, body: validatedLater({ ...AppSchema, required: ['hosts'] }) };
-  const querystring = closed({ ...FileQuery.properties, ...KEEP_PARAMETERS });
+  const prune = flag('Also delete the other apps of `set`, as far as the token may.');
+  const querystring = closed({ ...FileQuery.properties, ...KEEP_PARAMETERS, prune });
   const several = { querystring, body: AppsBody, bodyLimit: DOCUMENT_MAX_BYTES };
   const rollback = { querystring: ApplyQuery, body: RollbackBody, preValidation: defaultBody };
   const maintenance: RouteParts = { ...change, role: 'operator' };

@@ -9,7 +9,7 @@ import {
   type WriteResponse,
 } from '@flotilla/shared';
 import { CLIENT_IP_RULE } from '@flotilla/shared/runtime';
-import { ERRORS_MAX_COUNT } from '@flotilla/shared/schema';
+import { ERRORS_MAX_COUNT, TEXT_MAX_CHARS } from '@flotilla/shared/schema';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { commit, conditions, createsOnly, type RequestOrigin, type WriteParameters } from '../../api/exchange.ts';
 import { revisionMismatch } from '../../api/revision.ts';
@@ -25,7 +25,7 @@ import {
   type GuardParameters,
   secretReader,
 } from '../configuration/index.ts';
-import { type DeltaRows, planDeltaRows, stateAfter } from '../configuration/state/index.ts';
+import { type DeltaRows, planDeltaRows, stateAfter, withCommit } from '../configuration/state/index.ts';
 import type { NodePorts } from './resources/client-ports.ts';
 import { affectedBy, effectsOfProposal, refuseAffected } from './gate/gate.ts';
 import { itemsOfDocument, itemsOfState, locator } from './input/locate.ts';
@@ -43,6 +43,8 @@ type Choice = 'edits' | 'exact' | 'source' | 'set';
 export interface AppParameters extends WriteParameters, GuardParameters, Pick<Options, Choice> {
   readonly ifVersion?: string;
   readonly takeOver?: boolean;
+  readonly prune?: boolean;
+  readonly commit?: string;
   readonly changeApps?: string;
 }
 
@@ -138,7 +140,8 @@ export async function submitApps(exchange: Exchange, operation: Operation): Prom
       records,
       delta,
       basis,
-      summary,
+      summary: withCommit(summary, query.commit).slice(0, TEXT_MAX_CHARS),
+      ...(proposal.input && { input: proposal.input }),
       ...(document !== undefined && { document }),
       ...(origin.ifMatch !== undefined && { ifMatch: revision }),
       ...(guard && examined.changed && { guard }),

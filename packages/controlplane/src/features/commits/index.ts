@@ -1,6 +1,6 @@
 /**
- * Remembers the Git commit that `flotilla apply` applied last. Other files record their revision in their first line,
- * but a pipeline discards its checkout, so the next commit would mistake the previous one for the change of another user.
+ * Stores one Git commit for the command of 0.9.0, which would otherwise rewrite the first line of a committed file.
+ * Neither the nodes nor the current command use it.
  */
 import type { AppliedCommit } from '@flotilla/shared';
 import { routeGroup } from '../../api/route.ts';

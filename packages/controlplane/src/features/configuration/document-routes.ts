@@ -51,9 +51,6 @@ const GetQuery = closed({
 const ReplaceQuery = closed({
   ...ConfigQuery.properties,
   ...KEEP_PARAMETERS,
-  keepDoubtful: Type.Optional(
-    Type.Boolean({ description: 'If false, `keep` omits what a dry run lists as `doubtful`.' }),
-  ),
   input: Type.Optional(Type.Integer({ minimum: 0, description: 'Like `base`, but the ID of an applied file.' })),
 });
 const InputBody = closed({

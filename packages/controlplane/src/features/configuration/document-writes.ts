@@ -10,9 +10,8 @@ import { refuseLargeInput } from './admission.ts';
 import { canonicalConfig } from './canonical.ts';
 import { withDefaults } from './current-defaults.ts';
 import { withLocatedDetails } from './examine.ts';
-import { disputedValues, intentOf, intentSince, withoutDoubt } from './intent.ts';
-import { type AppKeeper, keptValuesIn } from './keep.ts';
-import { packInput, storedInput } from './packed-input.ts';
+import { type AppKeeper, keepCurrentValues } from './keep.ts';
+import { packInput } from './packed-input.ts';
 import type { Kept } from './state/commands.ts';
 import { APP_CHANGED } from './state/config-commands.ts';
 import { keepCurrent, NO_INTENT } from './state/keep-current.ts';
@@ -50,7 +49,6 @@ export interface Rollback {
 
 interface ReplaceParameters extends WriteParameters {
   readonly keep?: string;
-  readonly keepDoubtful?: boolean;
   readonly base?: number;
   readonly input?: number;
 }
@@ -157,12 +155,13 @@ export async function replace(exchange: Exchange, body: Replacement): Promise<Wr
 async function replaceOnce(exchange: Exchange, body: Replacement, keeper: AppKeeper | undefined): Promise<WriteResult> {
   const { context, request } = exchange;
   const { document: own, merged: given, file } = body;
-  const { keep, input: parent } = request.query as ReplaceParameters;
-  const current = withCurrentValues(exchange, given);
+  const { keep, base, input: parent } = request.query as ReplaceParameters;
+  const { keyring } = context.sealing;
+  const current = keepCurrentValues(context.host().state, given, { keep, base, input: parent, keyring });
   const { apps, doubts, ...fields } = keeper ? treatApps(exchange, keeper, current.document) : { doubts: [] };
   const kept = [...current.kept, ...(apps?.kept ?? [])];
   const isEqual = given === own && kept.every((path) => path.startsWith('apps.'));
-  const content = file && packInput(own, context.sealing.keyring);
+  const content = file && packInput(own, keyring);
   const input = file && content && { file, ...(parent !== undefined && { parent }), isEqual, ...content };
   const writing = write(exchange, {
     type: 'config.replace',
@@ -172,7 +171,7 @@ async function replaceOnce(exchange: Exchange, body: Replacement, keeper: AppKee
     ...fields,
   });
   const written = withDoubts(await (apps ? withLocatedDetails(apps.locate, writing) : writing), doubts);
-  if (typeof written !== 'string') return keep === undefined ? written : { ...written, kept, ...current.disputes };
+  if (typeof written !== 'string') return keep === undefined ? written : { ...written, kept };
   return content === null ? withWarnings(written, [NOT_STORED]) : written;
 }
 
@@ -181,18 +180,6 @@ function withWarnings(result: WriteResult, added: readonly ErrorDetail[]): Write
   if (typeof result !== 'string') return { ...result, warnings: [...result.warnings, ...added] };
   const { warnings = [], ...rest } = JSON.parse(result) as { warnings?: unknown[] };
   return JSON.stringify({ ...rest, warnings: [...warnings, ...added] });
-}
-
-function withCurrentValues({ context, request }: Exchange, given: unknown) {
-  const { keep, keepDoubtful = true, base, input, dryRun } = request.query as ReplaceParameters;
-  if (keep === undefined) return { document: given, kept: [], disputes: {} };
-  const [{ state }, { keyring }] = [context.host(), context.sealing];
-  const intent =
-    input === undefined ? intentOf(state, base, keyring) : intentSince(state, storedInput(state, input), keyring);
-  const keeping = { keep: keptValuesIn(keep), intent };
-  const certain = keepDoubtful ? keeping : { ...keeping, intent: withoutDoubt(state, intent, keyring) };
-  const disputes = dryRun === true ? disputedValues(state, given, keeping, keyring) : {};
-  return { ...keepCurrent(state, given, certain), disputes };
 }
 
 /** `apps` is set if they stay. */

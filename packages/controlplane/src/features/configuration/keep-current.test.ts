@@ -48,49 +48,36 @@ describe.each(['known', 'unknown'])('when the revision of the document is %s', (
     expect(await current()).toEqual({ state: 'maintenance', weight: 5, isRenewed: true });
   });
 
-  it('applies all of a document again after a guard has undone it', async () => {
-    // A guarded preview waits until the new cluster has reached its feature level.
-    await write('/v1/secrets/users?guardMs=60000&dryRun=true', { value: 'old' });
-    await write('/v1/secrets/users', { value: 'old' });
-    const document = { ...documentWith('draining', 5), secrets: [{ name: 'users', value: 'new' }] };
-    base = (await write('/v1/config?guardMs=60000', document)).revision;
-    expect((await write(`/v1/guards/${base}/abort`, {}, 'POST')).status).toBe('undone');
-    const { kept = [], diff } = await write(`${path()}&dryRun=true`, document);
-    expect([kept, JSON.stringify(diff)]).toEqual([[], expect.stringContaining('secrets.users')]);
-    await write(path(), document);
-    expect(await current()).toEqual({ state: 'draining', weight: 5, isRenewed: false });
-  });
-
   it('applies a backend state that was edited in the document', async () => {
     await write(path(), documentWith('draining'));
     expect(await current()).toEqual({ state: 'draining', weight: 100, isRenewed: true });
   });
 });
 
-const preview = (query: string, document: object) =>
-  write(`/v1/config?dryRun=true&keep=certificates,states${query}`, document);
-const withUsers = (value: string) => ({ ...documentWith('enabled'), secrets: [{ name: 'users', value }] });
+const KEEPING = '/v1/config?keep=certificates,states';
 
-it('lists a kept value as doubtful only if another document has replaced it', async () => {
-  await write('/v1/config', withUsers('alice'));
-  await write('/v1/secrets/users', { value: 'rotated' });
-  await write('/v1/pools/api/backends/b1', { state: 'maintenance' }, 'PATCH');
-  const state = 'pools.api.backends.b1.state';
-  expect(await preview('', withUsers('alice'))).toMatchObject({ kept: ['secrets.users', state], doubtful: [] });
-  const later = { ...withUsers('alice, guest'), certificates: [{ name: 'shop', ...TWO }] };
-  await write('/v1/config?keep=states', later);
-  expect((await preview('', withUsers('alice'))).doubtful).toEqual(['certificates.shop', 'secrets.users']);
-  await write('/v1/config?keep=certificates,states&keepDoubtful=false', withUsers('alice'));
-  expect((await preview('', withUsers('alice'))).kept).toEqual([state]);
+it('applies all of a document again after a guard has undone it', async () => {
+  // A guarded preview waits until the new cluster has reached its feature level.
+  await write('/v1/secrets/users?guardMs=60000&dryRun=true', { value: 'old' });
+  await write('/v1/secrets/users', { value: 'old' });
+  const document = { ...documentWith('draining', 5), secrets: [{ name: 'users', value: 'new' }] };
+  base = (await write('/v1/config?guardMs=60000', document)).revision;
+  expect((await write(`/v1/guards/${base}/abort`, {}, 'POST')).status).toBe('undone');
+  const { kept = [], diff } = await write(`${KEEPING}&dryRun=true`, document);
+  expect([kept, JSON.stringify(diff)]).toEqual([[], expect.stringContaining('secrets.users')]);
+  await write(KEEPING, document);
+  expect(await current()).toEqual({ state: 'draining', weight: 5, isRenewed: false });
 });
 
-it('lists a secret as a conflict only if both sides have changed it differently', async () => {
-  const { revision } = await write('/v1/config', withUsers('first'));
-  const conflicts = async (value: string) => (await preview(`&base=${revision}`, withUsers(value))).conflicts;
-  expect(await conflicts('edited')).toEqual([]);
-  await write('/v1/secrets/users', { value: 'second' });
-  const results = await Promise.all(['first', 'second', '(kept)', 'edited'].map(conflicts));
-  expect(results).toEqual([[], [], [], ['secrets.users']]);
+it('keeps a secret without a base only if a rotation has replaced the value in the document', async () => {
+  const withUsers = (value: string) => ({ secrets: [{ name: 'users', value }] });
+  const kept = async (value: string) => (await write(`${KEEPING}&dryRun=true`, withUsers(value))).kept;
+  await write('/v1/config', withUsers('alice'));
+  for (const value of ['second', 'third']) await write('/v1/secrets/users', { value });
+  const results = await Promise.all(['alice', 'second', 'third', 'new'].map(kept));
+  expect(results).toEqual([['secrets.users'], ['secrets.users'], [], []]);
+  await write(KEEPING, withUsers('alice, guest'));
+  expect(await kept('alice')).toEqual([]);
 });
 
 it('replaces everything without `keep`, as released versions do', async () => {

@@ -3,7 +3,7 @@ import { type AffectedApp, type Config, type ErrorDetail, FlotillaError } from '
 import Type from 'typebox';
 import type { Keyring } from '../../secrets/keyring.ts';
 import type { HistoryRow, ReadonlyState } from '../../state-machine/index.ts';
-import { intentOf } from './intent.ts';
+import { type Base, intentOf } from './intent.ts';
 import type { Kept } from './state/commands.ts';
 import { keepCurrent } from './state/keep-current.ts';
 
@@ -58,7 +58,7 @@ export const KEEP_PARAMETERS = {
 };
 
 /** Throws BAD_REQUEST for an unknown word. Returns all but `apps`. */
-export function keptValuesIn(keep: string): Kept[] {
+function keptValuesIn(keep: string): Kept[] {
   const words = keep.split(',').filter((word) => word !== 'apps');
   if (words.every((word) => word === 'certificates' || word === 'states')) return words;
   const details = [
@@ -71,7 +71,7 @@ export function keptValuesIn(keep: string): Kept[] {
 export function keepCurrentValues<T>(
   state: ReadonlyState,
   document: T,
-  { keep, base, keyring }: { keep: string | undefined; base: number | undefined; keyring: Keyring },
+  { keep, keyring, ...base }: Base & { keep: string | undefined; keyring: Keyring },
 ): { readonly document: T; readonly kept: readonly string[] } {
   if (keep === undefined) return { document, kept: [] };
   return keepCurrent(state, document, { keep: keptValuesIn(keep), intent: intentOf(state, base, keyring) });

@@ -1,6 +1,7 @@
 /** Converts a submitted file to the form in which it is stored, and back. See `state/inputs.ts`. */
 import { brotliCompressSync, brotliDecompressSync, constants } from 'node:zlib';
 import { type AppliedInput, type Config, FlotillaError } from '@flotilla/shared';
+import { UNSAVED_FILE } from '@flotilla/shared/apps';
 import { certificateDigest } from '@flotilla/shared/runtime';
 import { NEWEST_LEVEL, validateConfig } from '@flotilla/shared/schema';
 import { isSealed, type Keyring } from '../../secrets/keyring.ts';
@@ -39,4 +40,10 @@ export function storedInput(state: ReadonlyState, id: number): Input & AppliedIn
   const row = state.inputs.get(String(id));
   if (row === undefined) throw new FlotillaError('NOT_FOUND', `input ${id} is not stored`);
   return row;
+}
+
+/** Returns the ID of the last cluster file without a revision comment, apart from those that a guard has undone. */
+export function lastUnsavedInput({ inputs }: ReadonlyState): number | undefined {
+  const rows = Array.from(inputs.entries(), ([, row]) => row);
+  return rows.findLast(({ file, isUndone }) => file.path === UNSAVED_FILE.path && !isUndone)?.id;
 }

@@ -6,6 +6,7 @@ import type { ReadonlyState } from '../../../state-machine/index.ts';
 import { type LiveRoutes, readRoutes } from '../resources/site.ts';
 import { keyOf, liveApp, namesIn } from '../state/rows.ts';
 import type { AppRow } from '../state/tables.ts';
+import { prunedApps } from './prune.ts';
 import type { Options, Wish } from './target.ts';
 import { Uses } from './uses.ts';
 
@@ -27,6 +28,8 @@ export class Batch {
   /** The routes of the hosts of these apps, before and after the change, and of the wildcards that cover them. */
   readonly routes: LiveRoutes;
   readonly uses: Uses;
+  /** The apps that the request deletes. Its other apps can take their hosts and names. */
+  readonly pruned: readonly AppRow[];
   /** The listeners that earlier apps of the request create, each with the app that has it to itself. */
   readonly newListeners = new Map<string, { readonly ref: ListenerRef; readonly owner: string | undefined }>();
   readonly newCertificates = new Map<string, Certificate>();
@@ -52,6 +55,11 @@ export class Batch {
         ...certificates.map(({ name }) => keyOf('certificate', name)),
       ];
       for (const key of keys) this.listedBy.getOrInsert(key, app);
+    }
+    this.pruned = prunedApps(state, this.#stored, options);
+    for (const { name, owns } of this.pruned) {
+      this.#stored.add(name);
+      for (const host of namesIn(owns, 'host')) this.#hosts.add(host);
     }
     this.routes = readRoutes(state, new Set([...this.#hosts].flatMap((host) => [host, ...widerHosts(host)])));
     this.uses = new Uses(state);

@@ -2,7 +2,7 @@
 import { type AppOutcome, type ErrorDetail, isSame, rewordMessage } from '@flotilla/shared';
 import type { ReadonlyState } from '../../../state-machine/index.ts';
 import { refuseAddedLogins } from '../../configuration/index.ts';
-import { changedNames, type Delta, recordsOwners } from '../../configuration/state/index.ts';
+import { changedNames, type Delta, type Input, recordsOwners } from '../../configuration/state/index.ts';
 import { isDefaultPool } from '../../providers/state/index.ts';
 import { Batch, refuseConflicts } from './batch.ts';
 import { buildDelta } from './build-delta.ts';
@@ -28,6 +28,8 @@ export interface Proposal {
   readonly delta: Delta;
   /** Replaces the whole configuration, in place of `delta`. */
   readonly document?: object;
+  /** The cluster file that `document` was made from, if it is to be stored. */
+  readonly input?: Input;
   /** Translates paths in `document` to those of the request. */
   readonly locate?: (detail: ErrorDetail) => ErrorDetail;
   readonly summary: string;
@@ -60,7 +62,7 @@ export function proposeApps(state: ReadonlyState, wishes: readonly Wish[], optio
     state,
     wishes.flatMap((wish) => addedLoginsOfApp(batch, wish)),
   );
-  const targets = wishes.map((wish) => planApp(batch, wish));
+  const targets = [...wishes.map((wish) => planApp(batch, wish)), ...batch.pruned.map(planDeletion)];
   const ownerOf = checkNames(batch, wishes, targets);
   const proposal = proposalOf(state, batch.routes, targets, options);
   const review = { batch, ownerOf, ...previewDelta(state, proposal.delta) };

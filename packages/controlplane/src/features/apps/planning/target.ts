@@ -33,6 +33,8 @@ export interface Options {
   readonly source?: 'file' | 'expose';
   /** By default, an app stays in its set. */
   readonly set?: string;
+  /** If set, the apps of `set` that pass this test are deleted unless the request has them. */
+  readonly mayPrune?: (name: string) => boolean;
   readonly node: NodePorts;
   readonly isOfTeam?: boolean;
   /** Returns the plain text of a secret, or null if it is not available. */

@@ -14,6 +14,7 @@ import {
   ownersOfPlan,
   planConfigCommand,
   planDelta,
+  recordInput,
   revisionMismatchOf,
 } from '../../configuration/state/index.ts';
 import { basisOf, keysOfChange } from './basis.ts';
@@ -30,6 +31,12 @@ declare module '../../../state/feature.ts' {
 }
 
 export function applyAppChange(context: Context, command: AppChange): CommandResult {
+  const result = changeApps(context, command);
+  if (result.ok && command.input !== undefined) recordInput(context, command.input);
+  return result;
+}
+
+function changeApps(context: Context, command: AppChange): CommandResult {
   const { state } = context;
   const { records, delta, document, guard } = command;
   const mismatch = revisionMismatchOf(state, command.ifMatch);

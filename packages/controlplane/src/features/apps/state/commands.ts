@@ -1,7 +1,7 @@
 /** The log command of apps. */
 import type { GuardSettings } from '@flotilla/shared/schema';
 import type { Envelope } from '../../../state/commands.ts';
-import { type Delta, EMPTY_DELTA } from '../../configuration/state/index.ts';
+import { type Delta, EMPTY_DELTA, type Input } from '../../configuration/state/index.ts';
 import type { VersionContent } from './tables.ts';
 
 export interface AppRecord {
@@ -21,6 +21,8 @@ export interface AppChange extends Envelope {
   readonly delta: Delta;
   /** Replaces the whole configuration, in place of `delta`. */
   readonly document?: unknown;
+  /** The cluster file that `document` was made from. */
+  readonly input?: Input;
   /** The result of `basisOf` on the state from which the command was computed. */
   readonly basis: string;
   /** Identifies the client's request, which gives another command once it has been applied. */

@@ -5,7 +5,7 @@ import Type from 'typebox';
 import { commandSchema, countField, textField } from '../../../state/command-schema.ts';
 import type { StateFeature } from '../../../state/feature.ts';
 import { Table } from '../../../state/table.ts';
-import { DeltaSchema, redactDocument } from '../../configuration/state/index.ts';
+import { DeltaSchema, InputSchema, redactDocument } from '../../configuration/state/index.ts';
 import { applyAppChange } from './apply.ts';
 import { type AppChange, NO_CHANGE } from './commands.ts';
 import { keysReleasedSince, removeEmptyApps, restoreAppsOf, undoVersions } from './lifecycle.ts';
@@ -29,6 +29,7 @@ export const appsState: StateFeature<AppChange, AppsTables> = {
         records: Type.Array(RecordSchema),
         delta: DeltaSchema,
         document: Type.Optional(Type.Unknown()),
+        input: since(LEVEL_OF.appSets, Type.Optional(InputSchema)),
         basis: textField,
         request: textField,
         summary: textField,
@@ -37,7 +38,7 @@ export const appsState: StateFeature<AppChange, AppsTables> = {
       }),
       apply: applyAppChange,
       // The texts of a version may contain credentials in headers, where nothing that prints the log would find them.
-      redact: (command) => ({
+      redact: ({ input: _input, ...command }) => ({
         ...command,
         records: command.records.map(({ name, owns }) => ({ name, owns })),
         ...(command.document !== undefined && { document: redactDocument(command.document) }),

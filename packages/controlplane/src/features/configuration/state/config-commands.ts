@@ -2,7 +2,7 @@
  * Commands that change the configuration. Each is first planned, which validates it against the state at its log
  * position, and then committed. A dry run stops after planning.
  */
-import { type Config, type ErrorDetail, isObject } from '@flotilla/shared';
+import { type Config, type ErrorDetail, isObject, LEVEL_OF } from '@flotilla/shared';
 import { fillKeptSettings, KEPT_KEY, validateConfig, validateRelations } from '@flotilla/shared/schema';
 import { type Context, ok, refuse } from '../../../state/context.ts';
 import { clusterLevel } from '../../../state/feature-level.ts';
@@ -13,7 +13,7 @@ import { BackendSetPlan } from './backend-set-plan.ts';
 import { ownershipOfRollback } from './changed-owners.ts';
 import type { BackendSet, ConfigReplace, ConfigRollback, ResourcePut } from './commands.ts';
 import { commitPlan, emptyPlan, isEmptyPlan, planDocument } from './config-plan.ts';
-import { recordInput } from './inputs.ts';
+import { recordInput, withCommit } from './inputs.ts';
 import { keptValues } from './kinds.ts';
 import { type Unchanged, validatePartial } from './partial-document.ts';
 import { type ConfigCommand, invalidConfig, type Planned, type Refused, refused } from './plan-result.ts';
@@ -90,7 +90,13 @@ export function applyConfigCommand(context: Context, command: ConfigCommand): Co
     const { plan, target } = planned;
     const ownership =
       command.type === 'config.rollback' ? ownershipOfRollback(context.state, plan, command.revision) : undefined;
-    commitPlan(context, plan, { target, summary: changed ? planned.summary : 'no change', ownership });
+    // Lower levels digest the summary, and their nodes word it without the commit.
+    const commit = clusterLevel(context.state) >= LEVEL_OF.freeWording ? input?.file.commit : undefined;
+    commitPlan(context, plan, {
+      target,
+      summary: withCommit(changed ? planned.summary : 'no change', commit),
+      ownership,
+    });
   }
   if (command.type === 'config.rollback') callHooks(context.state, 'afterRollback', context, command.revision);
   if (command.type === 'resource.put' && (command.kind === 'certificate' || givesSecret(command)))

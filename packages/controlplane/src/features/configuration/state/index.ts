@@ -46,7 +46,7 @@ export { type Delta, type DeltaRows, DeltaSchema, EMPTY_DELTA, planDelta, planDe
 export { backendIds, discoveredId, isDiscovered, markPool, readDiscover } from './found-backends.ts';
 export { readConfigAt, readDocument, readPlannedParts, stateAt } from './history.ts';
 export type * from './hooks.ts';
-export { undoInputs } from './inputs.ts';
+export { CommitSchema, InputSchema, recordInput, undoInputs, withCommit } from './inputs.ts';
 export {
   ANY_CERTIFICATE,
   ANY_POOL,
@@ -87,6 +87,7 @@ export type {
   AllocationsRow,
   BackendRow,
   DiscoveredRow,
+  Input,
   Owner,
   ProvidedRouteRow,
   ServedCertificate,

@@ -1,6 +1,6 @@
 /**
- * Stores the files that `apply` has submitted, in the same log entry as their change. Each is the base of its file's
- * next merge. They are separate from the history, so that no other kind of change displaces them.
+ * Stores the files that `apply` has submitted, in the same log entry as their change. Each is the base from which the
+ * next `apply` of that file finds edits. They are separate from the history, so that no other kind of change displaces them.
  */
 import { type AppliedInput, isSame, LEVEL_OF } from '@flotilla/shared';
 import { closed, since } from '@flotilla/shared/schema';
@@ -12,10 +12,13 @@ import type { Input } from './tables.ts';
 
 const INPUTS_MAX_COUNT = 64;
 const INPUTS_MAX_BYTES = 16_777_216;
+const COMMIT_SHOWN_CHARS = 12;
+
+export const CommitSchema = Type.String({ pattern: '^[0-9a-f]{7,64}$' });
 
 export const InputFileSchema = closed({
   saved: closed({ revision: countField, at: countField }),
-  commit: Type.Optional(Type.String({ pattern: '^[0-9a-f]{7,64}$' })),
+  commit: Type.Optional(CommitSchema),
   path: Type.Optional(Type.String({ maxLength: 4_096 })),
   branch: since(
     LEVEL_OF.inputBranches,
@@ -30,6 +33,10 @@ export const InputSchema = closed({
   packed: Type.String(),
   secrets: Type.Array(closed({ name: Type.String(), value: Type.String() })),
 });
+
+/** Labels the summary of a revision with the commit of its files. The label comes first, because summaries are truncated. */
+export const withCommit = (summary: string, commit: string | undefined): string =>
+  commit === undefined ? summary : `commit ${commit.slice(0, COMMIT_SHOWN_CHARS)}: ${summary}`;
 
 const contentOf = ({ file, packed, secrets }: Input) => [file, packed, secrets];
 

@@ -1,0 +1,46 @@
+/** Builds the request for a file or directory of apps, which a write shares with its dry run. */
+import { basename, resolve } from 'node:path';
+import { EXIT, LEVEL_OF } from '@flotilla/shared';
+import { CliError } from '../cli-error.ts';
+import { type ApiClient, joinQueries } from '../client/index.ts';
+import { type Comparison, type ConfigFiles, loadClusterEdits, readLevel } from '../document/index.ts';
+import type { AppInput } from './input.ts';
+import type { ApplyOptions } from './options.ts';
+import { dryRunApps } from './requests.ts';
+
+export interface AppRequest {
+  readonly body: object;
+  readonly query: string;
+  /** Set if the directory has parts of a cluster file. */
+  readonly cluster: Comparison | null;
+}
+
+export async function buildRequest(
+  client: ApiClient,
+  files: ConfigFiles,
+  input: AppInput,
+  options: Partial<ApplyOptions>,
+): Promise<AppRequest> {
+  const { force, exact, merge, overwrite } = options;
+  const keep = input.cluster === null || exact ? undefined : 'certificates,states';
+  const query = joinQueries({ force, exact, keep }, await originQuery(client, files, options));
+  const body = await input.body();
+  if (input.cluster === null) return { body, query, cluster: null };
+  const changesOf = async (merged: object) =>
+    (await dryRunApps(client, { ...body, config: merged }, query)).diff.changes;
+  const { compareWithCluster } = await loadClusterEdits();
+  const cluster = await compareWithCluster(client, input.cluster, overwrite ? null : changesOf);
+  return { body: { ...body, merged: merge ? cluster.edits?.merged : undefined }, query, cluster };
+}
+
+/** Returns the parameters that say where the apps come from. Nodes before 0.10.0 would reject them. */
+async function originQuery(client: ApiClient, { path, isDirectory }: ConfigFiles, options: Partial<ApplyOptions>) {
+  const { prune, commit } = options;
+  if (prune && !isDirectory)
+    throw new CliError(EXIT.usage, '--prune needs the directory that has the files of all apps of the set');
+  const set = options.set ?? (isDirectory ? basename(resolve(path)) || undefined : undefined);
+  if ((set ?? commit ?? prune) === undefined) return {};
+  if ((await readLevel(client)) >= LEVEL_OF.appSets) return { set, prune, commit };
+  if ((options.set ?? prune) === undefined) return {};
+  throw new CliError(EXIT.failure, '--set and --prune need 0.10.0 on all nodes; finish the upgrade, or omit them');
+}
