@@ -88,6 +88,8 @@ export const REQUESTS: readonly RecordedRequest[] = [
   ['PATCH', '/v1/secrets/{new}', 200, { body: { value: 'second' } }],
   ['GET', '/v1/secrets', 200],
   ['GET', '/v1/secrets/{new}', 200],
+  ['PATCH', '/v1/owners/{secret}/{new}', 200, { body: { allow: ['shop'] } }],
+  ['GET', '/v1/owners', 200],
   ['DELETE', '/v1/secrets/{new}', 200],
   ['GET', '/v1/config/history/{:revision}', 200],
   ['POST', '/v1/config/rollback', 200, { body: { revision: ':revision' } }],

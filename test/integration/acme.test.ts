@@ -113,7 +113,7 @@ async function failValidation(): Promise<void> {
   const reason = 'the CA cannot validate unknown.acme.test with http-01';
   await waitFor('the warning', async () => (await warnings()).includes(`cannot be obtained: ${reason}`));
   const { stdout, stderr } = await run('certs', 'list');
-  expect(stdout).toMatch(/unknown +unknown\.acme\.test +- +- +secure +failing, next attempt \S+ +localhost:\d+$/m);
+  expect(stdout).toMatch(/unknown +unknown\.acme\.test +- +- +secure +failing, next attempt \S+ +localhost:\d+( |$)/m);
   expect(stderr).toContain(reason);
   for (const each of cluster.nodes) {
     expect(await each.isReady()).toBe(true);

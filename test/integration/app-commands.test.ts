@@ -134,10 +134,11 @@ it.runIf(hasScript)('takes the prompt as the decision, and refuses an edit that 
 });
 
 it.runIf(hasScript)('asks before it replaces a secret of an app, and names the app to a script', async () => {
-  const set = (user: string) => ['secrets', 'set', 'admins', '--file', write(`${user}.txt`, `${user}:{SHA}x`)];
+  const hash = `{SHA}${'x'.repeat(27)}=`;
+  const set = (user: string) => ['secrets', 'set', 'admins', '--file', write(`${user}.txt`, `${user}:${hash}`)];
   await run(0, ...set('ann'));
   await apply(0, fileOf('payroll', { filters: [{ type: 'basic-auth', users: 'admins' }] }));
-  const command = `echo 'bob:{SHA}x' | ${REPOSITORY}flotilla secrets set admins --server ${node.api}`;
+  const command = `echo 'bob:${hash}' | ${REPOSITORY}flotilla secrets set admins --server ${node.api}`;
   const child = spawn('script', ['-qec', command, '/dev/null']);
   let output = '';
   child.stdout.setEncoding('utf8').on('data', (chunk: string) => (output += chunk));

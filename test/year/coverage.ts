@@ -34,6 +34,9 @@ export const UNUSED_COMMANDS: Readonly<Record<string, readonly string[]>> = {
     ...['sim', 'bench', 'backend', 'completion', 'man'],
   ],
   'visitors cannot see its effect': ['notify test', 'certs account change-key', 'certs reseal', 'voters', 'lock'],
+  'it only changes what a token may do': ['secrets', 'certs'].flatMap((group) =>
+    ['allow', 'disallow', 'move'].map((verb) => `${group} ${verb}`),
+  ),
   'it needs virtual addresses, locations or a provider': [
     ...['steering', 'sites', 'sites drain', 'sites undrain', 'providers list', 'providers remove', 'backend-setup'],
   ],

@@ -15,6 +15,11 @@ import type { ApiRole, ApiToken } from '../ports.ts';
 
 const RANK: Readonly<Record<ApiRole, number>> = { viewer: 1, operator: 2, admin: 3 };
 
+export interface CallerScope extends TokenScope {
+  /** The log time at which the token was created. */
+  readonly createdAt: number;
+}
+
 export interface Caller {
   readonly role: ApiRole;
   /** The caller's name in the audit trail: the role, plus the token's label or a prefix of its hash. */
@@ -22,7 +27,7 @@ export interface Caller {
   /** Aborted when the token is removed or its role changes. Streams opened with the token must then end. */
   readonly revoked: AbortSignal;
   /** Set for a token for apps. Its role grants nothing by itself; `scope-gate.ts` decides instead. */
-  readonly scope?: TokenScope;
+  readonly scope?: CallerScope;
 }
 
 /** The tokens in the log start with this text, so that a revoked one is never taken for a token that needs no check. */

@@ -43,6 +43,7 @@ const IS_ESSENTIAL: Readonly<Record<Family<CommandType>, boolean>> = {
   pins: false,
   resource: false,
   rotation: false,
+  owner: false,
   tickets: false,
 };
 

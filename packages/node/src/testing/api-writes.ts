@@ -18,7 +18,7 @@ const NO_CHECKS = { protocol: 'none' };
 /** These change members, sessions, locks, credentials or records, but no host's routes, certificate or rules. */
 export const OTHER_WRITES = [
   /^\w+ \/v1\/(members|leader|upgrade|rotation|credentials|enrollments|join-tokens|tokens|steering|sites)\b/,
-  /^\w+ \/v1\/(sessions|leases|traces|notifications|applied-commit|blocks|cache)\b/,
+  /^\w+ \/v1\/(sessions|leases|traces|notifications|applied-commit|blocks|cache|owners)\b/,
   // The certificates stay the same, or are renewed for the same names.
   /^POST \/v1\/(acme\/.*|certificates\/reseal)$/,
   // A guard undoes only a change that has passed the gate, and a provider has only its own resources.
@@ -139,7 +139,7 @@ async function certificateWrite({ pick }: World): Promise<Write> {
 
 const secretWrite = ({ pick }: World): Write => ({
   path: '/v1/secrets/staff',
-  body: { value: `${pick(['ann', 'bob'])}:{SHA}x` },
+  body: { value: `${pick(['ann', 'bob'])}:{SHA}${'x'.repeat(27)}=` },
 });
 
 const DECISIONS = '?takeOver=true&edits=overwrite';

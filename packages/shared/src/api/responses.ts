@@ -32,6 +32,7 @@ import { GUARD_RESPONSES } from './guards.ts';
 import { JOURNAL_RESPONSES } from './journal.ts';
 import { LOCAL_PATH_RESPONSES } from './local-paths.ts';
 import { NOTIFICATION_RESPONSES } from './notifications.ts';
+import { OWNER_RESPONSES } from './owners.ts';
 import { PROBLEM_RESPONSES } from './problems.ts';
 import { PROVIDER_RESPONSES } from './providers.ts';
 import { RateLimitsSchema } from './rate-limits.ts';
@@ -195,6 +196,7 @@ export const RESPONSES = {
   ...DEPLOYMENT_RESPONSES,
   ...ENROLLMENT_RESPONSES,
   ...CREDENTIAL_RESPONSES,
+  ...OWNER_RESPONSES,
   ...PROBLEM_RESPONSES,
   ...PROVIDER_RESPONSES,
   ...GUARD_RESPONSES,

@@ -1,6 +1,6 @@
 /**
  * `flotilla certs`: manages the cluster's private CA, node certificates, and the key that encrypts private keys at
- * rest. Only `put`, `list`, `renew` and `reseal` call the API; the other subcommands work on local files.
+ * rest. `init`, `issue`, `show` and `key` work on local files; the other subcommands call the API.
  */
 import { randomBytes } from 'node:crypto';
 import { existsSync, readdirSync, realpathSync, statSync } from 'node:fs';
@@ -15,6 +15,7 @@ import { apiCommand, localNodeIn, numberBetween } from '../../command-base/index
 import { filesOf, readText, refuseToOverwrite, SECRET_MODE, writeAtomically, writePair } from '../../files.ts';
 import { FLOTILLA } from '../../invocation.ts';
 import { OUTPUT_FORMATS, type OutputFormat, remark, renderList, renderRecord, show } from '../../output/index.ts';
+import { ownerCommands } from '../configuration/owners.ts';
 import { accountCommand } from './account.ts';
 import { listCommand, putCommand, renewCommand } from './listeners.ts';
 
@@ -42,7 +43,7 @@ interface IssueOptions {
 }
 
 export function certsCommand(): Command {
-  return new CliCommand('certs', 'Manage certificates and keys')
+  const certs = new CliCommand('certs', 'Manage certificates and keys')
     .addCommand(initCommand())
     .addCommand(issueCommand())
     .addCommand(showCommand())
@@ -51,14 +52,15 @@ export function certsCommand(): Command {
     .addCommand(listCommand())
     .addCommand(renewCommand())
     .addCommand(accountCommand())
-    .addCommand(resealCommand())
-    .examples(
-      'certs init',
-      'certs issue n1 --host 10.0.0.1 --host n1.internal',
-      'certs show',
-      'certs put shop fullchain.pem privkey.pem',
-      'certs list',
-    );
+    .addCommand(resealCommand());
+  for (const command of ownerCommands('certificate')) certs.addCommand(command);
+  return certs.examples(
+    'certs init',
+    'certs issue n1 --host 10.0.0.1 --host n1.internal',
+    'certs show',
+    'certs put shop fullchain.pem privkey.pem',
+    'certs list',
+  );
 }
 
 /** Loaded lazily, because the X.509 library would slow down the start of every other command. */

@@ -17,12 +17,19 @@ import { readText } from '../../files.ts';
 import { confirmAffected, type GuardOptions, guardQuery, showWritten, withGuardOptions } from '../../guards/index.ts';
 import { FLOTILLA } from '../../invocation.ts';
 import { certificateText, remark, renderList, show, showDone, showStep, warn } from '../../output/index.ts';
+import {
+  type OwnerOptions,
+  ownerQuery,
+  type OwnerView,
+  readOwners,
+  withOwnerOptions,
+} from '../configuration/owners.ts';
 import { findCertificates } from './find.ts';
 
 const PRIVATE_KEY = /-----BEGIN ([A-Z]+ )?PRIVATE KEY-----[^-]+-----END ([A-Z]+ )?PRIVATE KEY-----/;
 const DAY_MS = 86_400_000;
 
-type PutOptions = GuardOptions & { readonly authority?: boolean; readonly yes?: boolean };
+type PutOptions = GuardOptions & OwnerOptions & { readonly authority?: boolean; readonly yes?: boolean };
 
 export function putCommand(): Command {
   const put = apiCommand('put', 'Add or renew a listener certificate on all nodes')
@@ -31,12 +38,12 @@ export function putCommand(): Command {
     .option('--authority', 'upload a CA certificate without a key, to verify clients or backends')
     .option('-y, --yes', 'do not ask if apps use the certificate (implied without a terminal)')
     .addOption(waitOption());
-  return withGuardOptions(put)
+  return withGuardOptions(withOwnerOptions(put))
     .run(async (context, target: string, files: string[], options: PutOptions) => {
       const { client } = context;
       const { certPem, keyPem } = assemble(target, files, options.authority === true);
       const name = target.includes('.') ? await renewedBy(client, target, certPem) : target;
-      const query = joinQueries({ wait: options.wait }, await guardQuery(client, options));
+      const query = joinQueries({ wait: options.wait }, ownerQuery(options), await guardQuery(client, options));
       const request = { params: { name }, query, body: { name, certPem, keyPem } };
       await confirmAffected(() => client.dryRun('PUT /v1/certificates/:name', request), options);
       const { body } = await client.call('PUT /v1/certificates/:name', request);
@@ -116,6 +123,7 @@ export function listCommand(): Command {
     .run(async ({ client, format }, target: string | undefined) => {
       const { items } = await client.get('GET /v1/certificates');
       const users = await listenersByCertificate(client);
+      const owners = await readOwners(client, 'certificate');
       // Versions without ACME lack the route.
       const hasAcme = items.some(({ acme }) => acme !== undefined);
       const ordered = hasAcme ? (await client.get('GET /v1/acme/certificates')).items : [];
@@ -127,8 +135,9 @@ export function listCommand(): Command {
       const rows = [
         ...viewsOf(uploaded, users),
         ...ordered.map((item) => acmeView(item, directories.get(item.name), users)),
-      ].filter(({ name }) => wanted.has(name));
+      ].flatMap((row): View[] => (wanted.has(row.name) ? [{ ...row, ...owners.get(row.name) }] : []));
       rows.sort((a, b) => a.daysLeft - b.daysLeft);
+      const hasOtherOwners = rows.some(({ ownedBy = 'cluster' }) => ownedBy !== 'cluster');
       const columns = [
         { title: 'name', get: ({ name }: View) => name },
         { title: 'domains', get: ({ names }: View) => names },
@@ -137,6 +146,9 @@ export function listCommand(): Command {
         { title: 'listeners', get: ({ listeners }: View) => listeners.join(', ') || '-' },
         ...(hasAcme ? [{ title: 'acme', get: ({ acme }: View) => acmeText(acme) }] : []),
         { title: 'ca', get: ({ ca, acme }: View) => (acme ? URL.parse(ca)?.host : ca) || '-' },
+        ...(hasOtherOwners ? [{ title: 'owner', get: ({ ownedBy }: View) => ownedBy }] : []),
+        { title: 'allowed', get: ({ allowedApps }: View) => allowedApps?.join(', ') || null, isOptional: true },
+        { title: 'used by', get: ({ usedBy }: View) => usedBy?.join(', ') || null, isOptional: true },
       ];
       show(renderList(format, { value: { items: rows }, rows, columns }));
       for (const { name, missingIssuer: missing, acme } of format === 'table' ? rows : []) {
@@ -173,7 +185,7 @@ export function renewCommand(): Command {
     .examples('certs renew shop', 'certs renew shop.example.com');
 }
 
-interface View {
+interface View extends Partial<OwnerView> {
   readonly name: string;
   readonly names: string;
   /** The earliest expiry date in the chain. */

@@ -2,7 +2,7 @@
  * The `get`, `delete`, `route` and `weight` commands. See `apply.ts` for whole documents and `history.ts` for earlier revisions.
  */
 import { type Command, InvalidArgumentError } from 'commander';
-import { type Config, EXIT, KIND_OF, LIST_NAMES } from '@flotilla/shared';
+import { type Config, EXIT, KIND_OF, LIST_NAMES, type SecretConfig } from '@flotilla/shared';
 import { omitDefaults } from '@flotilla/shared/yaml';
 import { listApps, loadOperateApp, showApp } from '../../apps/index.ts';
 import { CliError } from '../../cli-error.ts';
@@ -20,6 +20,7 @@ import {
 import { readOwned, revisionLine } from '../../document/index.ts';
 import { type GuardOptions, guardQuery, showWritten, whenDeleted, withGuardOptions } from '../../guards/index.ts';
 import { remark, remarkWarnings, renderValue, show } from '../../output/index.ts';
+import { readOwners } from './owners.ts';
 
 const WEIGHT_MAX = 1_000;
 /** The API's name syntax. Names are checked here because they become part of a URL path. */
@@ -123,6 +124,7 @@ export function getCommand(): Command {
         return show(await render(previous.config));
       }
       const response = await client.callResource('GET', path, { query });
+      if (path.startsWith('/v1/secrets')) return show(await render(await withOwners(client, response.body, query)));
       const isFile = isFullConfig && format !== 'json';
       const apps = isFile && options.withApps !== true ? await readOwned(client, Number(response.revision), query) : [];
       if (isFile) await showOrigin(client, response.revision, query);
@@ -143,6 +145,14 @@ export function getCommand(): Command {
       'get pools api',
       'get backends api/b1 --output json',
     );
+}
+
+/** `body` is a secret, or a list of them. */
+async function withOwners(client: ApiClient, body: unknown, query: Query): Promise<object> {
+  const owners = await readOwners(client, 'secret', query);
+  const described = (secret: SecretConfig) => ({ ...secret, ...owners.get(secret.name) });
+  const found = body as SecretConfig | { readonly items: readonly SecretConfig[] };
+  return 'items' in found ? { ...found, items: found.items.map(described) } : described(found);
 }
 
 interface GetOptions {

@@ -1,19 +1,23 @@
-/** `flotilla secrets set`. The commands `get`, `delete` and `apply` handle secrets like any other resource. */
+/** `flotilla secrets`. The commands `get`, `delete` and `apply` handle secrets like any other resource. */
 import { isatty } from 'node:tty';
 import type { Command } from 'commander';
-import { EXIT } from '@flotilla/shared';
+import { EXIT, oneLine } from '@flotilla/shared';
 import { CliCommand } from '../../cli-command.ts';
 import { CliError } from '../../cli-error.ts';
 import { joinQueries } from '../../client/index.ts';
 import { apiCommand, apiContext, waitOption } from '../../command-base/index.ts';
 import { readDocument } from '../../document/index.ts';
 import { confirmAffected, type GuardOptions, guardQuery, showWritten, withGuardOptions } from '../../guards/index.ts';
+import { warn } from '../../output/index.ts';
 import { checkNames } from './config.ts';
+import { ownerCommands, type OwnerOptions, ownerQuery, withOwnerOptions } from './owners.ts';
+
+type SetOptions = GuardOptions & OwnerOptions & { readonly file?: string; readonly yes?: boolean };
 
 export function secretsCommand(): Command {
-  return new CliCommand('secrets', 'Store secrets for filters')
-    .addCommand(setCommand())
-    .examples('secrets set users --file users.htpasswd', 'get secrets', 'delete secrets users');
+  const secrets = new CliCommand('secrets', 'Store secrets for filters');
+  for (const command of [setCommand(), ...ownerCommands('secret')]) secrets.addCommand(command);
+  return secrets.examples('secrets set users --file users.htpasswd', 'get secrets', 'delete secrets users');
 }
 
 function setCommand(): Command {
@@ -23,10 +27,10 @@ function setCommand(): Command {
     .option('-y, --yes', 'do not ask if apps use the secret (implied without a terminal)')
     .addOption(waitOption());
   return (
-    withGuardOptions(set)
+    withGuardOptions(withOwnerOptions(set))
       // The default error message would repeat the extra argument, which is probably the value.
       .allowExcessArguments()
-      .action(async (name: string, options: { file?: string; yes?: boolean } & GuardOptions, command: Command) => {
+      .action(async (name: string, options: SetOptions, command: Command) => {
         if (command.args.length > 1 || name.includes('='))
           throw new CliError(
             EXIT.usage,
@@ -35,7 +39,7 @@ function setCommand(): Command {
         checkNames([name]);
         const context = apiContext(command);
         const { client } = context;
-        const query = joinQueries({ wait: options.wait }, await guardQuery(client, options));
+        const query = joinQueries({ wait: options.wait }, ownerQuery(options), await guardQuery(client, options));
         const request = { params: { name }, query, body: { value: readValue(options.file ?? '-') } };
         await confirmAffected(() => client.dryRun('PUT /v1/secrets/:name', request), options);
         const { body } = await client.call('PUT /v1/secrets/:name', request);
@@ -44,8 +48,9 @@ function setCommand(): Command {
           ...options,
           item: `secrets.${name}`,
         });
+        for (const { message } of body.warnings ?? []) warn(oneLine(message));
       })
-      .examples('secrets set users --file users.htpasswd', 'secrets set client-secret < secret.txt')
+      .examples('secrets set users --file users.htpasswd', 'secrets set client-secret --app shop < secret.txt')
       .notes('One line break at the end of the text is removed.')
   );
 }

@@ -113,7 +113,11 @@ function statusRoutes(app: FastifyInstance, context: ApiContext): void {
     handle(request) {
       const { role, actor } = callerOf(request);
       const scope = request.caller?.scope;
-      return { role, name: actor, ...(scope && { scope }) };
+      return {
+        role,
+        name: actor,
+        ...(scope && { scope: { apps: scope.apps, hosts: scope.hosts, backends: scope.backends } }),
+      };
     },
   });
 

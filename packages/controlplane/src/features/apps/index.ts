@@ -7,20 +7,26 @@ import { findingOf } from '../../node/finding.ts';
 import { whileConfigured } from '../../node/while-configured.ts';
 import { configContext } from '../configuration/index.ts';
 import { providedRivals, takenHosts } from './gate/rivals.ts';
+import { hasAppItems } from './owners/owner-of.ts';
 import { appRoutes } from './routes.ts';
 
+export { ownerOfItem } from './owners/owner-of.ts';
 export { fileOfApp } from './resources/versions.ts';
 export { Holdings, type ItemKind } from './scope/holdings.ts';
+export { checkBackend } from './scope/scope-backend.ts';
 
 const RETIRE_EVERY_MS = 5_000;
 
 export const apps: Feature = (services) => ({
   routes: (app) => appRoutes(app, configContext(services), services.settings),
-  loadAppKeeper: async () => {
-    const { state } = services.api.host();
-    return state.apps.size + state.scopedItems.size === 0 ? undefined : import('./cluster-file/cluster-file.ts');
-  },
+  loadAppKeeper: async () =>
+    hasAppItems(services.api.host().state) ? import('./cluster-file/cluster-file.ts') : undefined,
   loadAppGate: async () => (services.api.host().state.appClaims.size === 0 ? undefined : import('./gate/gate.ts')),
+  async checkChange(_request, draft) {
+    const isOfItem = 'kind' in draft && (draft.kind === 'secret' || draft.kind === 'certificate');
+    if (isOfItem) await (await import('./owners/checks.ts')).checkItemWrite(services.api.host(), draft);
+    return [];
+  },
   attach(member) {
     const { host } = member;
     let nextMs = 0;

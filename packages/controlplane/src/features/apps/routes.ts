@@ -18,6 +18,7 @@ import { type ConfigContext, KEEP_PARAMETERS, withGuardParameters } from '../con
 import { CommitSchema } from '../configuration/state/index.ts';
 import type { NodePorts } from './resources/client-ports.ts';
 import type * as Handlers from './handlers.ts';
+import { ownerRoutes } from './owners/routes.ts';
 import type { Visitor } from './visits.ts';
 
 /** More apps would not fit into one command of the log. */
@@ -110,6 +111,7 @@ async function defaultBody(request: FastifyRequest): Promise<void> {
 export function appRoutes(app: FastifyInstance, context: ConfigContext, node: NodePorts & Visitor): void {
   readRoutes(app, context, node);
   writeRoutes(app, context, node);
+  ownerRoutes(app, context);
 }
 
 function readRoutes(app: FastifyInstance, context: ConfigContext, node: NodePorts & Visitor): void {

@@ -31,7 +31,7 @@ import { affectedBy, effectsOfProposal, refuseAffected } from './gate/gate.ts';
 import { itemsOfDocument, itemsOfState, locator } from './input/locate.ts';
 import { distinct } from './input/parse.ts';
 import { type Proposal, refuseUndecided } from './planning/proposal.ts';
-import { checkProposal, liftableRules } from './scope/scope.ts';
+import { checkProposal, liftableRules, startingOver } from './scope/scope.ts';
 import { refuseGrowth } from './planning/size.ts';
 import { basisOf } from './state/basis.ts';
 import { NO_CHANGE } from './state/commands.ts';
@@ -137,7 +137,7 @@ export async function submitApps(exchange: Exchange, operation: Operation): Prom
     }
     const { document } = examined;
     const content = {
-      records,
+      records: scope === undefined ? records : startingOver(state, scope, records),
       delta,
       basis,
       summary: withCommit(summary, query.commit).slice(0, TEXT_MAX_CHARS),

@@ -95,7 +95,7 @@ export async function preview(
     ...planned.warnings.map(rewordMessage),
     ...plannedRouteWarnings(host.state, given, planned.plan),
     ...found,
-    ...plannedMistakes(given, planned, sealing.keyring),
+    ...plannedMistakes(host.state, given, planned, sealing.keyring),
   ];
   return { dryRun: true, revision, changed, created, summary, warnings, diff };
 }

@@ -3,6 +3,8 @@ import { type Config, type ErrorDetail, isObject, type SecretConfig, UNIT_ADVICE
 import { findMistakes, valueMistakes } from '@flotilla/shared/schema';
 import type { Draft } from '../../host/cluster-host.ts';
 import type { Keyring } from '../../secrets/keyring.ts';
+import type { ReadonlyState } from '../../state-machine/index.ts';
+import { callHooks } from '../../state/feature.ts';
 import type { ConfigPlan } from './state/plan-result.ts';
 
 /**
@@ -26,12 +28,17 @@ export function secretReader(keyring: Keyring): (secret: SecretConfig) => string
 
 /** If one resource changes, only that one is checked, and the paths are relative to it. */
 export function plannedMistakes(
+  state: ReadonlyState,
   { type }: Draft,
   { plan, after }: { readonly plan: ConfigPlan; readonly after: Config },
   keyring: Keyring,
 ): ErrorDetail[] {
   const readSecret = secretReader(keyring);
-  if (type === 'config.replace' || type === 'config.rollback') return findMistakes(after, { readSecret });
+  if (type === 'config.replace' || type === 'config.rollback') {
+    // The author of a cluster file cannot correct the secret of an app.
+    const isOfApp = ({ name }: SecretConfig) => callHooks(state, 'isStoredForApp', state, `secret/${name}`).some(Boolean);
+    return findMistakes(after, { readSecret: (secret) => (isOfApp(secret) ? null : readSecret(secret)) });
+  }
   const found = findMistakes(after, { readSecret, includes: (list, name) => Object.hasOwn(plan[list], name) });
   return found.map(({ path, message }) => ({ path: path.slice(path.indexOf('.') + 1), message }));
 }

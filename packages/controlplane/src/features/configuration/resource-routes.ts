@@ -10,6 +10,7 @@ import {
   closed,
   complete,
   ErrorCollector,
+  id,
   RouteSchema,
   schemaAt,
 } from '@flotilla/shared/schema';
@@ -63,6 +64,16 @@ const ifVersion = Type.Optional(
   }),
 );
 
+const OWNERSHIP_PARAMETERS = {
+  app: Type.Optional(id('The app that is to own it. By default, the owner stays.')),
+  allow: Type.Optional(
+    Type.String({
+      pattern: '^[a-z0-9][a-z0-9-]{0,62}(,[a-z0-9][a-z0-9-]{0,62}){0,99}$',
+      description: 'Further apps that may use it, separated by commas.',
+    }),
+  ),
+};
+
 export function resourceRoutes(app: FastifyInstance, context: ConfigContext): void {
   const routes = routeGroup(app, context, 'configuration');
   for (const list of LIST_NAMES) {
@@ -104,7 +115,7 @@ export function resourceRoutes(app: FastifyInstance, context: ConfigContext): vo
       const pool = host.state.pools.get(name);
       if (pool === undefined) throw notFound({ kind: 'pool', name });
       void reply.header('etag', etag(host.revision));
-      const backends = backendIds(host.state, pool).flatMap((id) => readBackend(host.state, name, id, level) ?? []);
+      const backends = backendIds(host.state, pool).flatMap((each) => readBackend(host.state, name, each, level) ?? []);
       return listed(host, request, backends);
     },
   });
@@ -152,11 +163,20 @@ function itemRoutes(app: FastifyInstance, context: ConfigContext, route: Resourc
   });
   routes.add(`PUT ${path}`, {
     ...write,
-    querystring: withGuardParameters(closed({ ...properties, ifVersion, ...(kind === 'route' && { before }) })),
+    querystring: withGuardParameters(
+      closed({
+        ...properties,
+        ifVersion,
+        ...(kind === 'route' && { before }),
+        ...(isConfidential && OWNERSHIP_PARAMETERS),
+      }),
+    ),
     summary: `Create or replace a ${kind}; with \`If-None-Match: *\`, only create`,
     body: validatedLater(route.schema),
     handle: (request, reply) =>
-      changeWithBody(context, route, { request, reply }, (ref, body) => putDraft(context.host().state, ref, body)),
+      changeWithBody(context, route, { request, reply }, (ref, body) =>
+        putDraft(context.host().state, ref, request, body),
+      ),
   });
   routes.add(`PATCH ${path}`, {
     role: kind === 'backend' ? 'operator' : 'admin',
@@ -242,9 +262,11 @@ async function submitVersioned(
   return submit(context, request, reply, draft);
 }
 
-function putDraft(state: ReadonlyState, ref: ResourceRef, body: Body): Draft {
+function putDraft(state: ReadonlyState, ref: ResourceRef, request: FastifyRequest, body: Body): Draft {
   const value = ref.kind === 'pool' ? poolWithDefaults(state, ref.name, body, defaultsLevel(state)) : body;
-  return { type: 'resource.put', ...ref, value };
+  const { app, allow } = request.query as { readonly app?: string; readonly allow?: string };
+  const ownership = { ...(app && { app }), ...(allow && { allow: allow.split(',') }) };
+  return { type: 'resource.put', ...ref, value, ...((app ?? allow) !== undefined && { ownership }) };
 }
 
 /**

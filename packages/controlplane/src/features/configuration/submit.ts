@@ -17,6 +17,7 @@ import { guardOf, type GuardParameters } from './guard-query.ts';
 import { commitInSteps } from './large-document.ts';
 import { checkLoginDecisions } from './login-decisions.ts';
 import { refuseOpeningDraft } from './opened-paths.ts';
+import { checkPasswordFile } from './password-files.ts';
 import { writtenMistakes } from './planned-mistakes.ts';
 import { checkSingleRoute, writtenRouteWarnings } from './route-warnings.ts';
 import type { ConfigCommand } from './state/plan-result.ts';
@@ -62,6 +63,7 @@ export async function submit(
     !isRollback && !['config.rollback', 'backend.set'].includes(given.type),
   );
   if (!isRollback) checkLoginDecisions(host.state, given);
+  const ofPasswords = checkPasswordFile(host.state, given, context.sealing.keyring);
   if (dryRun === true) {
     const result = await preview(host, context.sealing, given, { restores: isRollback });
     const bgpWarnings = checkBgpNodes(host, given, force);
@@ -96,7 +98,13 @@ export async function submit(
   if (draft.type === 'backend.set') return written;
   const response = JSON.parse(written) as WriteResponse;
   const ofRoutes = response.changed ? writtenRouteWarnings(host.state, draft, response.revision) : [];
-  const warnings = [...ofRoutes, ...unchecked, ...writtenMistakes(draft), ...unseenUpload(host.state, draft)];
+  const warnings = [
+    ...ofRoutes,
+    ...unchecked,
+    ...writtenMistakes(draft),
+    ...ofPasswords,
+    ...unseenUpload(host.state, draft),
+  ];
   if (warnings.length + affectedApps.length === 0) return written;
   return JSON.stringify({
     ...response,

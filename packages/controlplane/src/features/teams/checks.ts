@@ -1,15 +1,13 @@
 /** The conditions under which a token for apps may make a request. Each throws FORBIDDEN with what is missing. */
-import { canonicalHost, deployLeasePrefix, isObject, RELEASE_RECORD, sharedServerError } from '@flotilla/shared';
+import { canonicalHost, deployLeasePrefix, FlotillaError, RELEASE_RECORD, sharedServerError } from '@flotilla/shared';
 import { siteOf, widerHosts } from '@flotilla/shared/apps';
 import { deployLeaseName } from '@flotilla/shared/runtime';
-import { isSealed } from '../../secrets/keyring.ts';
 import { backendKey } from '../../state-machine/index.ts';
-import type { Holdings, ItemKind } from '../apps/index.ts';
+import { checkBackend, type Holdings, type ItemKind } from '../apps/index.ts';
 import { routedSites } from '../cache/state/index.ts';
 import { type GuardRow, selectedRoutes } from '../guards/state/index.ts';
-import { foreignNames, SCOPE_LIMITS, outOfScope } from '../tokens/index.ts';
+import { outOfScope } from '../tokens/index.ts';
 import type { Call } from './call.ts';
-import { gainedForeignHosts } from './foreign-uses.ts';
 import { usedByOthers } from './shared-servers.ts';
 
 const textOf = (value: unknown): string => (typeof value === 'string' ? value : '');
@@ -23,7 +21,29 @@ export const item =
   ({ own, params }: Call) =>
     needItem(own, kind, kind === 'pool' ? (params['pool'] ?? params['name']) : params['name']);
 
-export function app({ own, params }: Call): void {
+export const usableItem =
+  (kind: 'secret' | 'certificate') =>
+  ({ own, params }: Call) => {
+    if (!own.sees(kind, textOf(params['name']))) needItem(own, kind, params['name']);
+  };
+
+export function backend(call: Call): void {
+  item('pool')(call);
+  const { scope, own, params, body } = call;
+  checkBackend(scope, own, { pool: textOf(params['pool']), id: textOf(params['name']), backend: body as object });
+}
+
+/** The token must not see or restore a deleted app of another team, although it may use that name. */
+export function app(call: Call): void {
+  appName(call);
+  const name = textOf(call.params['name']);
+  if (call.own.isPredecessor(name))
+    throw new FlotillaError('NOT_FOUND', `there is no app ${name}`, {
+      hint: 'An app with this name was deleted before this token was created. Only an admin can restore it.',
+    });
+}
+
+export function appName({ own, params }: Call): void {
   const name = textOf(params['name']);
   if (!own.hasApp(name)) throw outOfScope(`this token is not for app ${name}; it lacks --app ${name}`);
 }
@@ -48,43 +68,6 @@ export function purge({ own, body }: Call): void {
   if ([...sites].some(([other, hasCache]) => hasCache && widerHosts(other).includes(host) && !own.has('host', other)))
     throw outOfScope(`${host} includes a cached site of somebody else; purge each of your names`);
 }
-
-/** A free name goes to the first token that uses it. */
-export const upload =
-  (kind: 'secret' | 'certificate') =>
-  ({ scope, own, params, body, headers }: Call) => {
-    const [name, table] = [textOf(params['name']), own.state[`${kind}s`]];
-    const { own: users, others } = own.usersOf(kind, name);
-    if (others.length > 0 && (users.length > 0 || own.has(kind, name)))
-      throw outOfScope(`the ${kind} ${name} is also used outside the apps of this token`);
-    if (table.has(name) && !own.has(kind, name))
-      throw outOfScope(`the ${kind} ${name} belongs to somebody else; choose another name`);
-    // Storing a value gives the right to send it to a backend, and anybody with a backup has the encrypted one.
-    if (isObject(body) && isSealed(textOf(body['value']), 'secret'))
-      throw outOfScope('a token for apps must give the value of a secret in plain text');
-    // Another team may take the name before this write is applied.
-    if (!table.has(name)) headers['if-none-match'] = '*';
-    const uploaded = [...table.keys()].filter((each) => each !== name && own.hasStored(kind, each));
-    const bytes = JSON.stringify([body, uploaded.map((each) => table.get(each))]).length;
-    if ((!table.has(name) && uploaded.length >= SCOPE_LIMITS[`${kind}s`]) || bytes > SCOPE_LIMITS.bytes)
-      throw outOfScope(
-        `a token for apps can have ${SCOPE_LIMITS[`${kind}s`]} ${kind}s with ${SCOPE_LIMITS.bytes} bytes in total`,
-      );
-    const messages =
-      kind === 'certificate' && isObject(body)
-        ? [
-            ...foreignNames(scope, body),
-            ...(body['keyPem'] ? gainedForeignHosts(own, name, textOf(body['certPem'])) : []).map(
-              (host) => `has the name ${host}, which includes a site of somebody else`,
-            ),
-          ]
-        : [];
-    if (messages.length > 0)
-      throw outOfScope(
-        'the certificate is for other hosts',
-        messages.map((message) => ({ path: 'certPem', message })),
-      );
-  };
 
 /** Includes the two leases of each backend that stored data may have, which a deployment reads and then deletes. */
 export function isOwnLock(own: Holdings, name: string): boolean {

@@ -229,7 +229,7 @@ it('keeps what an admin has put into its app, but cannot change or move that', a
 });
 
 it('passes a secret to the next token of the team, but not to whoever reuses its name', async () => {
-  await must(shop('PUT', '/v1/secrets/users', { value: 'one' }));
+  await must(shop('PUT', '/v1/secrets/users?app=shop', { value: 'one' }));
   const next = callAs(node, await createToken(node, { name: 'shop-next', apps: ['shop*'], hosts: ['shop.test'] }));
   await must(next('PUT', '/v1/secrets/users', { value: 'two' }));
   expect((await rival('PUT', '/v1/secrets/users', { value: 'three' })).status).toBe(403);
@@ -238,56 +238,21 @@ it('passes a secret to the next token of the team, but not to whoever reuses its
   expect((await shop('PUT', '/v1/secrets/users', { value: 'five' })).status).toBe(403);
 });
 
-it('cannot change a secret that an admin also uses elsewhere', async () => {
-  await must(shop('PUT', '/v1/secrets/staff', { value: 'ann:{SHA}x' }));
-  await must(
-    admin(
-      'PUT',
-      '/v1/apps/intranet',
-      shopApp({ hosts: ['intranet.test'], filters: [{ type: 'basic-auth', users: 'staff' }] }),
-    ),
+it("renews the certificate of its app, but not the cluster's that its app names, until an admin moves it", async () => {
+  const team = callAs(
+    node,
+    await createToken(node, { name: 'wiki', apps: ['wiki'], hosts: ['wiki.test'], backends: ['127.0.1.0/24'] }),
   );
-  expect((await shop('PUT', '/v1/secrets/staff?changeApps=*', { value: 'bob:{SHA}x' })).status).toBe(403);
-  await must(admin('DELETE', '/v1/apps/intranet'));
-  await must(shop('DELETE', '/v1/secrets/staff'));
-});
-
-it('renews what only its app uses, even if another token stored it, and keeps it after the app is gone', async () => {
-  const scope = { hosts: ['*.wiki.test'], backends: ['127.0.1.0/24'] };
-  const first = callAs(node, await createToken(node, { name: 'first', apps: ['wiki', 'docs'], ...scope }));
-  const second = callAs(node, await createToken(node, { name: 'second', apps: ['wiki', 'kb'], ...scope }));
-  const { cert: certPem, key: keyPem } = await authority.issue('*.wiki.test');
-  const statuses = async (team: Call) => [
-    (await team('PUT', '/v1/secrets/wiki', { value: 'bob:{SHA}x' })).status,
-    (await team('PUT', '/v1/certificates/wiki', { certPem, keyPem })).status,
-  ];
-  await must(first('PUT', '/v1/secrets/wiki', { value: 'ann:{SHA}x' }));
-  await must(admin('PUT', '/v1/certificates/wiki', { certPem, keyPem }));
-  const app = shopApp({ hosts: ['www.wiki.test'], plainHttp: false, ...ports, certificate: 'wiki' });
-  const filters = [{ type: 'basic-auth', users: 'wiki' }];
-  expect([await statuses(second), (await second('PUT', '/v1/apps/wiki', app)).status]).toEqual([[403, 403], 403]);
-  await must(admin('PUT', '/v1/apps/wiki', { ...app, filters }));
-  const health = { protocol: 'redis', passwordSecret: 'wiki' };
-  expect((await second('PUT', '/v1/apps/wiki', { ...app, filters, health })).text).toContain('set it with this token');
-  await second('PUT', '/v1/secrets/wiki', { value: '(kept)' });
-  expect((await second('PUT', '/v1/apps/wiki', { ...app, filters, health })).status).toBe(403);
-  await must(second('PUT', '/v1/apps/kb', { ...app, filters, renamedFrom: 'wiki' }));
-  expect([await statuses(first), await statuses(second)].flat()).toEqual([403, 403, 200, 200]);
-  await must(second('DELETE', '/v1/apps/kb'));
-  expect([await statuses(first), await statuses(second)].flat()).toEqual([403, 403, 200, 200]);
-});
-
-it("never sends an admin's secret to its backend, and cannot replace one that another app uses too", async () => {
-  await must(admin('PUT', '/v1/secrets/lent', { value: 'ann:{SHA}x' }));
-  const app = (host: string) => shopApp({ hosts: [host], filters: [{ type: 'basic-auth', users: 'lent' }] });
-  await must(admin('PUT', '/v1/apps/shop-lent', app('lent.shop.test')));
-  await must(shop('PUT', '/v1/secrets/lent', { value: 'bob:{SHA}x' }));
-  await must(admin('PUT', '/v1/secrets/lent', { value: 'ann:{SHA}x' }));
-  const health = { protocol: 'redis', passwordSecret: 'lent' };
-  expect((await shop('PUT', '/v1/apps/shop-lent', { ...app('lent.shop.test'), health })).status).toBe(403);
-  await must(admin('PUT', '/v1/apps/lender', app('lender.test')));
-  expect((await shop('PUT', '/v1/secrets/lent', { value: 'bob:{SHA}x' })).status).toBe(403);
-  for (const name of ['shop-lent', 'lender']) await must(admin('DELETE', `/v1/apps/${name}`));
+  const certificate = await certificateFor('wiki', 'wiki.test');
+  const app = shopApp({ hosts: ['wiki.test'], plainHttp: false, ...ports, certificate: 'wiki' });
+  await must(admin('PUT', '/v1/certificates/wiki', certificate));
+  expect((await team('PUT', '/v1/apps/wiki', app)).status).toBe(403);
+  await must(admin('PUT', '/v1/apps/wiki', app));
+  expect((await team('PUT', '/v1/certificates/wiki', certificate)).status).toBe(403);
+  await must(admin('PATCH', '/v1/owners/certificate/wiki', { app: 'wiki' }));
+  await must(team('PUT', '/v1/certificates/wiki', certificate));
+  await must(team('DELETE', '/v1/apps/wiki'));
+  await must(team('DELETE', '/v1/certificates/wiki'));
 });
 
 it('does not adopt a wildcard of the cluster that only its app gets, and is warned of an upload that nobody gets', async () => {
@@ -327,12 +292,12 @@ it('takes its names from a default route or a wider wildcard, but not from a nar
 
 it('uploads no certificate for a site below its wildcard, and presents an upload only while an app names it', async () => {
   for (const host of ['rival.shop.test', '*.shop.test'])
-    expect((await shop('PUT', '/v1/certificates/mine', await certificateFor('mine', host))).status).toBe(403);
-  await must(shop('PUT', '/v1/certificates/mine', await certificateFor('mine', 'x.shop.test')));
+    expect((await shop('PUT', '/v1/certificates/mine?app=shop-x', await certificateFor('mine', host))).status).toBe(403);
+  await must(shop('PUT', '/v1/certificates/mine?app=shop-x', await certificateFor('mine', 'x.shop.test')));
   const { certificates, ...rest } = await must(admin('GET', '/v1/config'));
   const document = { ...rest, certificates: certificates.filter(({ name }: { name: string }) => name !== 'mine') };
   expect((await must(admin('PUT', '/v1/config?keep=certificates&dryRun=true', document))).changed).toBe(false);
-  await must(shop('PUT', '/v1/certificates/next', await certificateFor('next', 'x.shop.test')));
+  await must(shop('PUT', '/v1/certificates/next?app=shop-x', await certificateFor('next', 'x.shop.test')));
   const presented = async () =>
     (await must(admin('GET', '/v1/listeners/tls'))).tls.certificates.filter((name: string) => /mine|next/.test(name));
   for (const certificate of ['mine', 'next']) {
@@ -384,7 +349,7 @@ it("sees that a certificate of the cluster is incomplete or expires if it is for
 
 it('cannot exceed its limit of secrets with parallel requests', async () => {
   const statuses = await Promise.all(
-    Array.from({ length: 60 }, async (_, at) => (await shop('PUT', `/v1/secrets/s${at}`, { value: 'a' })).status),
+    Array.from({ length: 60 }, async (_, at) => (await shop('PUT', `/v1/secrets/shop-${at}`, { value: 'a' })).status),
   );
   expect([200, 403].map((wanted) => statuses.filter((status) => status === wanted).length)).toEqual([50, 10]);
 });

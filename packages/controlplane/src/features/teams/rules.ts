@@ -2,6 +2,7 @@
 import type { ApiResponse, Endpoint } from '@flotilla/shared';
 import type { Call } from './call.ts';
 import * as check from './checks.ts';
+import { upload } from './uploads.ts';
 import * as view from './views.ts';
 
 export interface Rule<B = never> {
@@ -24,12 +25,12 @@ const all = { show: 'all' } as const;
 const ofApp = { ...all, check: check.app };
 const ofPool = { ...all, check: check.item('pool') };
 const ofCertificate = { ...all, check: check.item('certificate') };
-const ofSecret = { ...all, check: check.item('secret') };
 const ofLock = { ...all, check: check.lock };
 const ofGuard = { ...all, check: check.guard };
 const change = { query: GUARDED, show: view.written };
 const appChange = { ...change, check: check.app };
 const appFile = { query: `${GUARDED} edits exact takeOver source set prune commit`, mayGrow: true } as const;
+const stored = { ...change, query: `${GUARDED} app`, mayGrow: true } as const;
 const shift = { ...all, body: 'listener route from to steps accept', check: check.shift };
 
 export const RULES: { readonly [E in Endpoint]?: Rule<ApiResponse<E>> } = {
@@ -49,7 +50,7 @@ export const RULES: { readonly [E in Endpoint]?: Rule<ApiResponse<E>> } = {
   'GET /v1/apps/:name': ofApp,
   'GET /v1/apps/:name/visits': ofApp,
   'POST /v1/apps': { ...change, ...appFile, body: 'apps' },
-  'PUT /v1/apps/:name': { ...appChange, ...appFile, body: 'app' },
+  'PUT /v1/apps/:name': { ...change, ...appFile, body: 'app', check: check.appName },
   'POST /v1/apps/:name/rollback': { ...appChange, ...appFile, body: 'revision' },
   'DELETE /v1/apps/:name': appChange,
   'PUT /v1/apps/:name/maintenance': { ...appChange, body: 'body contentType retryAfterMs except' },
@@ -64,23 +65,26 @@ export const RULES: { readonly [E in Endpoint]?: Rule<ApiResponse<E>> } = {
   'GET /v1/pools/:name/backends': ofPool,
   'GET /v1/pools/:pool/backends/:name': ofPool,
   'PATCH /v1/pools/:pool/backends/:name': { ...ofPool, body: 'weight state', query: 'ifVersion' },
-
-  'GET /v1/secrets': { show: view.named('secret') },
-  'GET /v1/secrets/:name': ofSecret,
-  'PUT /v1/secrets/:name': { ...change, body: 'name value', check: check.upload('secret'), mayGrow: true },
-  'DELETE /v1/secrets/:name': { ...ofSecret, ...change },
-  'GET /v1/certificates': { show: view.named('certificate') },
-  'GET /v1/certificates/:name': ofCertificate,
-  'PUT /v1/certificates/:name': {
+  'PUT /v1/pools/:pool/backends/:name': {
     ...change,
-    body: 'name certPem keyPem',
-    check: check.upload('certificate'),
+    body: 'id address weight state priority tags healthPort',
+    check: check.backend,
     mayGrow: true,
   },
+  'DELETE /v1/pools/:pool/backends/:name': { ...ofPool, ...change },
+
+  'GET /v1/owners': { show: view.owners },
+  'GET /v1/secrets': { show: view.usable('secret') },
+  'GET /v1/secrets/:name': { ...all, check: check.usableItem('secret') },
+  'PUT /v1/secrets/:name': { ...stored, body: 'name value', check: upload('secret') },
+  'DELETE /v1/secrets/:name': { ...change, check: check.item('secret') },
+  'GET /v1/certificates': { show: view.usable('certificate') },
+  'GET /v1/certificates/:name': { ...all, check: check.usableItem('certificate') },
+  'PUT /v1/certificates/:name': { ...stored, body: 'name certPem keyPem', check: upload('certificate') },
   'DELETE /v1/certificates/:name': { ...ofCertificate, ...change },
   'GET /v1/certificate-status': { show: view.certificateStatus },
-  'GET /v1/certificate-status/:name/chain': ofCertificate,
-  'GET /v1/acme/certificates': { show: view.named('certificate') },
+  'GET /v1/certificate-status/:name/chain': { ...all, check: check.usableItem('certificate') },
+  'GET /v1/acme/certificates': { show: view.usable('certificate') },
   'POST /v1/acme/certificates/:name/renew': ofCertificate,
 
   'GET /v1/guards': {

@@ -31,10 +31,24 @@ export const only =
 export const named = (kind: ItemKind) => only<{ readonly name: string }>(({ name }, { own }) => own.has(kind, name));
 export const ofPools = only<{ readonly pool: string }>(({ pool }, { own }) => own.has('pool', pool));
 
+export const usable = (kind: 'secret' | 'certificate') =>
+  only<{ readonly name: string }>(({ name }, { own }) => own.sees(kind, name));
+
+/** An owner learns which apps depend on its item. Those apps do not learn of each other. */
+export function owners(body: ApiResponse<'GET /v1/owners'>, { own }: Call): typeof body {
+  const ownApps = (apps: readonly string[]): string[] => apps.filter((app) => own.hasApp(app));
+  const items = body.items.flatMap((item) => {
+    if (own.has(item.kind, item.name)) return item;
+    if (!own.sees(item.kind, item.name)) return [];
+    return { ...item, allowedApps: ownApps(item.allowedApps), usingApps: ownApps(item.usingApps), otherUsers: [] };
+  });
+  return { ...body, items };
+}
+
 /** An app can also depend on a certificate of the cluster, such as a wildcard. */
 function concernsApps(own: Holdings, name: string): boolean {
   const row = own.state.certificates.get(name);
-  if (own.has('certificate', name) || row === undefined) return row !== undefined;
+  if (own.sees('certificate', name) || row === undefined) return row !== undefined;
   return own.namesOf('host').some((host) => covers(row, host));
 }
 
@@ -49,7 +63,7 @@ export const status = (body: NodeStatus, { own }: Call): NodeStatus => ({
 /** A team needs the ports of all HTTP listeners to place its apps, but none of their rules. */
 export function listeners<L extends Config['listeners'][number]>(all: readonly L[], own: Holdings): L[] {
   return all.filter(servesHttp).map(({ name, port, protocol, addresses, tls, routes }) => {
-    const certificates = tls?.certificates.filter((each) => own.has('certificate', each));
+    const certificates = tls?.certificates.filter((each) => own.sees('certificate', each));
     const ownRoutes = routes.filter((route) => own.has('host', siteOf(route)));
     const shown = { name, port, protocol, addresses, tls: tls && { certificates }, filters: [], routes: ownRoutes };
     return shown as unknown as L;
@@ -61,8 +75,8 @@ export function config(body: Config, { own }: Call): Config {
     settings: { guard: body.settings.guard },
     listeners: listeners(body.listeners, own),
     pools: body.pools.filter(({ name }) => own.has('pool', name)),
-    certificates: body.certificates.filter(({ name }) => own.has('certificate', name)),
-    secrets: (body.secrets ?? []).filter(({ name }) => own.has('secret', name)),
+    certificates: body.certificates.filter(({ name }) => own.sees('certificate', name)),
+    secrets: (body.secrets ?? []).filter(({ name }) => own.sees('secret', name)),
   };
   return shown as unknown as Config;
 }
@@ -70,7 +84,7 @@ export function config(body: Config, { own }: Call): Config {
 /** The difference of a shared listener also has the routes and certificates of others. */
 function diff({ changes, impact }: ConfigDiff, { own }: Call, newHosts: readonly string[] = []): ConfigDiff {
   const isShown = (value: unknown): boolean => {
-    if (typeof value === 'string') return !own.state.certificates.has(value) || own.has('certificate', value);
+    if (typeof value === 'string') return !own.state.certificates.has(value) || own.sees('certificate', value);
     const host = isObject(value) ? siteOf(value) : '';
     return own.has('host', host) || newHosts.includes(host);
   };

@@ -40,12 +40,12 @@ export class KnownTokens {
       const revocation = new AbortController();
       // Each watcher adds a listener, and the number of watchers is limited elsewhere.
       setMaxListeners(0, revocation.signal);
-      const { hash, role, scope, expiresAt } = row;
+      const { hash, role, scope, createdAt, expiresAt } = row;
       const caller = {
         role: role ?? 'operator',
         actor: actorOf(name, row),
         revoked: revocation.signal,
-        ...(scope && { scope }),
+        ...(scope && { scope: { ...scope, createdAt } }),
       };
       this.#known.set(
         hash,

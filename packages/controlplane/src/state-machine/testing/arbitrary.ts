@@ -306,6 +306,11 @@ const arbitraries: readonly fc.Arbitrary<object>[] = [
     expiresAt: fc.constantFrom(null, 0),
   }),
   fc.record({ type: fc.constant('token.revoke'), name: fc.constantFrom('ci', 'ops') }),
+  fc.record({
+    type: fc.constant('owner.set'),
+    item: fc.record({ kind: fc.constantFrom('secret', 'certificate'), name }),
+    ownership: fc.constantFrom({ app: 'shop' }, { app: null }, { allow: ['shop'] }, { disallow: ['shop'] }),
+  }),
   fc.record({ type: fc.constant('tick') }),
   fc.record({ type: fc.constant('features.raise'), level: fc.nat(FEATURE_LEVEL) }),
 ];

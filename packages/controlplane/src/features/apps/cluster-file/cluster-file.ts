@@ -11,6 +11,7 @@ import {
   referencesIn,
   stateAfter,
 } from '../../configuration/state/index.ts';
+import { hasAppItems, storedForApps } from '../owners/owner-of.ts';
 import { editsOf } from '../resources/edits.ts';
 import { shapeOf } from './keep-apps.ts';
 import { readRoutes, routesOfApps, type Site, withoutStates } from '../resources/site.ts';
@@ -26,13 +27,13 @@ const doubt = (name: string, effect: string): AffectedApp => ({ name, effects: [
 
 /** Includes what apps have deleted after revision `since`, but nothing that the rest of the configuration refers to. */
 export function ownedSince(state: ReadonlyState, since: number): { name: string; keys: string[] }[] {
-  if (state.apps.size + state.scopedItems.size === 0) return [];
+  if (!hasAppItems(state)) return [];
   const config = readConfig(state);
   const existing = partsByKey(config);
   const owners = new Map<string, string>();
   for (const [name, row] of state.apps.entries())
     if (row.index > since) for (const key of everOwned(row)) if (!existing.has(key)) owners.set(key, name);
-  for (const [key, [name = '']] of state.scopedItems.entries()) owners.set(key, name);
+  for (const [key, name] of storedForApps(state, since)) owners.set(key, name);
   for (const [key, name] of state.appClaims.entries()) owners.set(key, name);
   // A pool can refer to a certificate, and that to another one and to a secret.
   for (let count = Infinity; owners.size < count; ) {
@@ -119,7 +120,7 @@ export function undoneByRollback(
   author: string,
 ): AffectedApp[] {
   const described = partsByKey(config);
-  const secrets = Array.from(state.scopedItems.entries()).flatMap(([key, [name = '']]) =>
+  const secrets = Array.from(storedForApps(state)).flatMap(([key, name]) =>
     key.startsWith('secret/') && !described.has(key) ? doubt(name, `would lose the ${key.replace('/', ' ')}`) : [],
   );
   const apps = compared(state, config, liveApps(state)).flatMap(({ row, before, after }) => {

@@ -34,6 +34,8 @@ import {
   routeReferences,
   rowsOf,
 } from '../../configuration/state/index.ts';
+import { refuseReplacedItems } from '../owners/documents.ts';
+import { storedForApps } from '../owners/owner-of.ts';
 import { CertificateChoice, positionOn, serverNames } from '../resources/certificate-choice.ts';
 import { type Origin, readRoutes } from '../resources/site.ts';
 import { appsDigest, keyOf, liveApps, namesIn } from '../state/rows.ts';
@@ -63,12 +65,14 @@ export function keepApps(state: ReadonlyState, document: unknown, upcoming = NOT
   const config = shapeOf(document);
   // The write reports the errors of a malformed document.
   if (config === null) return { document, hosts: new Set(), kept: [], lacking: [], ifApps, locate: (detail) => detail };
+  refuseReplacedItems(state, config);
   const mentioned = new Set(config.listeners.filter(servesHttp).flatMap(({ routes }) => routes.map(siteOf)));
   const omitted = ({ owns }: AppRow): string[] => namesIn(owns, 'host').filter((host) => !mentioned.has(host));
   const rows = liveApps(state).filter((row) => omitted(row).length > 0);
   const hosts = new Set([...rows.flatMap(omitted), ...upcoming.hosts]);
   // A team sets a secret before its app uses it, and the author of the document does not know of it.
-  const ofTeams = Array.from(state.scopedItems.keys(), (key) => {
+  const uploads = storedForApps(state);
+  const ofTeams = Array.from(uploads.keys(), (key) => {
     const [kind, name = ''] = key.split('/');
     return { list: kind === 'secret' ? 'secrets' : 'certificates', name } as const;
   });
@@ -102,7 +106,7 @@ export function keepApps(state: ReadonlyState, document: unknown, upcoming = NOT
     list,
     inOrder(list, [...(given[list] ?? []), ...missing.flatMap(({ list: its, item }) => (its === list ? [item] : []))]),
   ]);
-  const shared = missing.filter(({ key }) => !state.appClaims.has(key) && !state.scopedItems.has(key));
+  const shared = missing.filter(({ key }) => !state.appClaims.has(key) && !uploads.has(key));
   // An HTTPS listener that only apps have used closes with the last of them, although a saved file still has it.
   const isClosed = ({ tls }: Partial<Listener>, at: number): boolean =>
     upcoming === NOTHING &&
@@ -115,7 +119,7 @@ export function keepApps(state: ReadonlyState, document: unknown, upcoming = NOT
   );
   const result = { ...given, listeners, ...Object.fromEntries(lists) };
   const names = rows.map(({ name }) => name);
-  const uploaders = missing.flatMap(({ key }) => state.scopedItems.get(key)?.[0] ?? []);
+  const uploaders = missing.flatMap(({ key }) => uploads.get(key) ?? []);
   const lacking = names.length > 0 ? names : [...new Set(uploaders)];
   return {
     ...{ document: result, hosts, lacking, ifApps, locate: originalPaths(state, given, result, hosts) },

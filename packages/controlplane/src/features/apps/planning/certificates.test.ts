@@ -186,9 +186,8 @@ it('replaces an upload that the file no longer names, and keeps it stored for a 
   expect(retire()).toEqual(['upload', 'shop-example-com']);
   issue('shop-example-com');
   expect(retire()).toEqual(['shop-example-com']);
-  const isHeldBy = (app: string) =>
-    new Holdings(log.state, { apps: [app], hosts: ['*.example.com'] }).has('certificate', 'upload');
-  expect(['shop', 'blog'].map(isHeldBy)).toEqual([true, false]);
+  const mayUse = (app: string) => new Holdings(log.state, { apps: [app] }).mayUse('certificate', 'upload', app);
+  expect(['shop', 'blog'].map(mayUse)).toEqual([true, false]);
   log.rollBack('shop');
   expect([presented(), namesIn(log, 'certificates')]).toEqual([['upload'], ['upload']]);
 });

@@ -9,6 +9,7 @@ import { hostsOfTarget } from './build-delta.ts';
 import { CertificateChoice, serverNames } from '../resources/certificate-choice.ts';
 import { joinPath } from '../input/file-paths.ts';
 import { invalidApps } from '../input/parse.ts';
+import { ownerOfItem } from '../owners/owner-of.ts';
 import { type LiveRoutes, storedListener } from '../resources/site.ts';
 import { currentVersion, keyOf, namesIn } from '../state/rows.ts';
 import type { AppRow } from '../state/tables.ts';
@@ -162,7 +163,8 @@ export function droppedUpload(state: ReadonlyState, previous: AppRow | undefined
   if (!name || app?.certificate === name || state.appClaims.has(keyOf('certificate', name))) return [];
   const names = serverNames(state.certificates.get(name));
   const isReplaced = app?.plainHttp !== true && names.some((host) => app?.hosts.includes(host));
-  return isUpload(state, previous, name) && (isReplaced || state.scopedItems.has(keyOf('certificate', name)))
+  return isUpload(state, previous, name) &&
+    (isReplaced || ownerOfItem(state, keyOf('certificate', name)).kind === 'app')
     ? [name]
     : [];
 }

@@ -32,6 +32,7 @@ import { positionOn } from '../resources/certificate-choice.ts';
 import { joinPath } from '../input/file-paths.ts';
 import { droppedUpload } from './leftovers.ts';
 import { listenerAt, listenersOn } from '../resources/host-views.ts';
+import { ownerRowOf } from '../owners/owner-of.ts';
 import { currentVersion, keyOf, namesIn } from '../state/rows.ts';
 import type { AppRow } from '../state/tables.ts';
 import type { Wish } from './target.ts';
@@ -130,9 +131,9 @@ function withRemedy({ prefix }: Wish, place: () => Placement): Placement {
 }
 
 /** A team has the key of the certificate that it has uploaded, and can replace it at any time. */
-function isOfOtherTeam({ scopedItems }: Batch['state'], name: string, { app }: App): boolean {
-  const owners = scopedItems.get(keyOf('certificate', name));
-  return owners !== undefined && !matchesAny(owners, app);
+function isOfOtherTeam(state: Batch['state'], name: string, { app }: App): boolean {
+  const { app: owner, team, allowed } = ownerRowOf(state, keyOf('certificate', name));
+  return owner !== null && !matchesAny(team ?? [owner], app) && !allowed.some((each) => each.app === app);
 }
 
 /** Returns the listener whose settings the app may replace: its own, or one that serves only the site that it takes over. */

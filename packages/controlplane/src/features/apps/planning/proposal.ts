@@ -13,6 +13,7 @@ import { addedLoginsOfApp } from './logins.ts';
 import type { MaintenanceFilter } from '../resources/maintenance.ts';
 import { mistakesOf } from '../input/mistakes.ts';
 import { invalidApps } from '../input/parse.ts';
+import { withOwnership } from '../owners/records.ts';
 import { planApp, planDeletion, planMaintenance } from './plan-app.ts';
 import { checkNames, reviewTargets } from './review.ts';
 import { type LiveRoutes, routesOfApps } from '../resources/site.ts';
@@ -67,7 +68,8 @@ export function proposeApps(state: ReadonlyState, wishes: readonly Wish[], optio
   const proposal = proposalOf(state, batch.routes, targets, options);
   const review = { batch, ownerOf, ...previewDelta(state, proposal.delta) };
   const found = [...reviewTargets(review, targets), ...mistakesOf(review, targets).map(rewordMessage)];
-  return { ...proposal, warnings: [...proposal.warnings, ...found] };
+  const records = withOwnership(state, proposal.records, wishes, targets);
+  return { ...proposal, records, warnings: [...proposal.warnings, ...found] };
 }
 
 export function proposeDeletion(state: ReadonlyState, name: string, options: Options): Proposal {

@@ -1,75 +1,85 @@
 /** What belongs to a set of apps at one moment: their hosts, pools, certificates, secrets and requests. */
-import type { AccessRecord, TokenScope } from '@flotilla/shared';
+import type { AccessRecord } from '@flotilla/shared';
 import { siteOf, widerHosts } from '@flotilla/shared/apps';
-import { callHooks } from '../../../state/feature.ts';
+import type { CallerScope } from '../../../api/auth.ts';
 import type { ReadonlyState } from '../../../state-machine/index.ts';
 import { matchesAny } from '../../tokens/index.ts';
-import { ownerBefore, type TokenPeriod, tokenPeriods } from '../../tokens/state/index.ts';
-import { serverNames } from '../resources/certificate-choice.ts';
-import { gainingVersion, liveApps, namesIn } from '../state/rows.ts';
+import { type TokenPeriod, tokenPeriods } from '../../tokens/state/index.ts';
+import { ownerRowOf } from '../owners/owner-of.ts';
+import { isBeforeDeletion } from '../state/item-owners.ts';
+import type { ItemOwnerRow } from '../state/owner-tables.ts';
+import { gainingVersion, liveApp, namesIn } from '../state/rows.ts';
 import type { AppRow } from '../state/tables.ts';
-import { Uses } from '../planning/uses.ts';
-import { appOf } from '../resources/versions.ts';
 
-export type ItemKind = 'host' | 'pool' | 'certificate' | 'secret';
+type StoredKind = 'certificate' | 'secret';
+
+export type ItemKind = 'host' | 'pool' | StoredKind;
 
 export class Holdings {
   readonly state: ReadonlyState;
-  readonly #scope: Pick<TokenScope, 'apps' | 'hosts'>;
-  readonly #uses: Uses;
+  readonly #apps: readonly string[];
+  readonly #createdAt: number;
   /** The hosts that have routes, by listener. */
   readonly #routed = new Map<string, ReadonlySet<string>>();
   #periods: readonly TokenPeriod[] | undefined;
 
-  constructor(state: ReadonlyState, { apps, hosts = [] }: Pick<TokenScope, 'apps'> & Partial<TokenScope>) {
+  constructor(state: ReadonlyState, { apps, createdAt = 0 }: Pick<CallerScope, 'apps'> & Partial<CallerScope>) {
     this.state = state;
-    this.#scope = { apps, hosts };
-    this.#uses = new Uses(state);
+    this.#apps = apps;
+    this.#createdAt = createdAt;
   }
 
   hasApp(name: string | undefined): boolean {
-    return name !== undefined && matchesAny(this.#scope.apps, name);
+    return name !== undefined && matchesAny(this.#apps, name);
   }
 
-  /** A secret or an upload belongs to the apps that use it. Only while none does, it matters who has stored it. */
+  /** Whether one of the apps owns the item. */
   has(kind: ItemKind, name: string): boolean {
-    const app = this.state.appClaims.get(`${kind}/${name}`);
-    if (app !== undefined || kind === 'host' || kind === 'pool') return this.hasApp(app);
-    const { own, others } = this.usersOf(kind, name);
-    if (this.hasStored(kind, name)) return own.length > 0 || others.length === 0;
-    return others.length === 0 && (kind === 'secret' ? own.length > 0 : this.#isMeantForApps(name, own.length > 0));
+    const key = `${kind}/${name}`;
+    const claimant = this.state.appClaims.get(key);
+    if (claimant !== undefined || kind === 'host' || kind === 'pool') return this.hasApp(claimant);
+    const { app, team, movedIndex } = ownerRowOf(this.state, key);
+    return team === undefined ? app !== null && this.#hasSince(app, movedIndex) : this.#includes(team);
   }
 
-  hasStored(kind: ItemKind, name: string): boolean {
-    return this.#includes(this.state.scopedItems.get(`${kind}/${name}`));
+  /** Whether `app`, which must be one of the apps, may name the item. */
+  mayUse(kind: StoredKind, name: string, app: string): boolean {
+    const { allowed } = this.ownerRow(kind, name);
+    return this.has(kind, name) || allowed.some((each) => each.app === app && this.#hasSince(app, each.index));
   }
 
-  /** Whether a guard may still give the secret a value that somebody else has stored. */
-  mayLoseSecret(name: string): boolean {
-    const revisions = callHooks(this.state, 'undoableRevisions', this.state, name).flat();
-    return revisions.some((revision) => !this.#includes(ownerBefore(this.state, name, revision)));
+  /** Whether any of the apps may name the item. */
+  sees(kind: StoredKind, name: string): boolean {
+    return this.has(kind, name) || this.ownerRow(kind, name).allowed.some(({ app }) => this.mayUse(kind, name, app));
   }
 
-  /** A host that gets a certificate only until its own is issued must not keep the owner from renewing it. */
-  usersOf(kind: ItemKind, name: string): Record<'own' | 'others', readonly string[]> {
-    const users = [
-      ...this.#uses.referrers(`${kind}/${name}`),
-      ...(kind === 'secret' ? [] : this.#uses.ofCertificate(name, [false])),
-    ];
-    const isOwn = (user: string): boolean => this.hasApp(this.state.appClaims.get(user));
-    return { own: users.filter(isOwn), others: users.filter((user) => !isOwn(user)) };
+  ownerRow(kind: StoredKind, name: string): ItemOwnerRow {
+    return ownerRowOf(this.state, `${kind}/${name}`);
   }
 
-  /** Any app below a wildcard of the cluster gets that certificate, which must not make it the app's. */
-  #isMeantForApps(name: string, isUsed: boolean): boolean {
-    const row = this.state.certificates.get(name);
-    const names = serverNames(row);
-    if (row?.acme !== undefined || !names.every((host) => matchesAny(this.#scope.hosts, host))) return false;
-    // An upload that the file no longer names has left the listener, but a rollback needs it.
-    const isNamed = ({ name: app, versions }: AppRow): boolean =>
-      this.hasApp(app) && versions.some((version) => appOf(version).certificate === name);
-    if (isUsed && names.every((host) => this.has('host', host))) return true;
-    return names.length > 0 && liveApps(this.state).some(isNamed);
+  /** Whether an app was deleted before the token was created. It was then another team's, although the token has its name. */
+  isPredecessor(app: string): boolean {
+    const deletedAt = this.state.appDeletions.get(app)?.deletedAt ?? Infinity;
+    return this.#createdAt > deletedAt && liveApp(this.state, app) === undefined;
+  }
+
+  /** Returns the deleted app of another team that has left the item, if the token has its name. */
+  predecessorWith(kind: StoredKind, name: string): string | undefined {
+    const { app, team } = this.ownerRow(kind, name);
+    const isStored = team === undefined && !this.state.appClaims.has(`${kind}/${name}`);
+    return isStored && app !== null && this.hasApp(app) && this.isPredecessor(app) ? app : undefined;
+  }
+
+  /** Whether what an app got at a log index is the token's. */
+  #hasSince(app: string, index: number): boolean {
+    return this.hasApp(app) && !(this.isPredecessor(app) && isBeforeDeletion(this.state, app, index));
+  }
+
+  /** Returns the time until which the name of an app was another team's. */
+  foreignUntilMs(app: string): number {
+    const { deletedAt = 0, replacedAt = 0 } = this.state.appDeletions.get(app) ?? {};
+    if (this.isPredecessor(app)) return deletedAt;
+    return this.#createdAt > replacedAt ? replacedAt : 0;
   }
 
   namesOf(kind: 'host' | 'pool'): string[] {
@@ -78,8 +88,17 @@ export class Holdings {
 
   /** Whether a change came from a token that has no other apps than these. A token's name can be used again. */
   hasAuthor(author: string | null | undefined, atMs: number): boolean {
-    this.#periods ??= tokenPeriods(this.state).filter(({ apps }) => this.#includes(apps));
+    this.#periods ??= tokenPeriods(this.state)
+      .filter(({ apps }) => this.#includes(apps))
+      .map((period) => this.#afterPredecessors(period));
     return this.#periods.some(({ actor, fromMs, untilMs }) => actor === author && fromMs <= atMs && atMs <= untilMs);
+  }
+
+  #afterPredecessors(period: TokenPeriod): TokenPeriod {
+    const ends = Array.from(this.state.appDeletions.keys(), (app) =>
+      matchesAny(period.apps, app) ? this.foreignUntilMs(app) + 1 : 0,
+    );
+    return { ...period, fromMs: ends.reduce((a, b) => Math.max(a, b), period.fromMs) };
   }
 
   /** Whether a revision has given one of the apps a new version, whoever made it. */
@@ -89,7 +108,7 @@ export class Holdings {
       versions.some(
         (each) => each.revision === revision || (each.revision < revision && owners.includes(`app/${name}`)),
       );
-    return [...this.state.apps.entries()].some(([name, row]) => this.hasApp(name) && isVersion(row));
+    return [...this.state.apps.entries()].some(([name, row]) => this.hasApp(name) && !this.isPredecessor(name) && isVersion(row));
   }
 
   hasToken(name: string): boolean {

@@ -1,10 +1,12 @@
 /** Checks the values in an app that can reach beyond it: names, references and addresses. */
 import { formatHostPort, isSocketAddress, parseBackendAddress, type TokenScope } from '@flotilla/shared';
 import { type App, namesOf, type Pool } from '@flotilla/shared/apps';
+import { callHooks } from '../../../state/feature.ts';
 import { readSettings } from '../../configuration/state/index.ts';
 import { allowsAddress, allowsOrigin, foreignNames, matchesAny } from '../../tokens/index.ts';
 import type { Holdings } from './holdings.ts';
 import type { Meaning } from './scope-fields.ts';
+import { storesItemOwners } from '../state/item-owners.ts';
 import { liveApps } from '../state/rows.ts';
 
 export interface Place {
@@ -20,13 +22,32 @@ export interface Place {
 /** Returns why the token may not use the value, or nothing. */
 type Check = (value: string, place: Place) => string | false | undefined;
 
-const noSecret = (name: string): string =>
-  `the apps of this token have no secret ${name}; set it with this token first, under a new name if an admin has created it`;
+/** An app keeps its permissions when it is renamed. */
+const mayUse = (kind: 'secret' | 'certificate', name: string, { own, app }: Place): boolean =>
+  [app.app, app.renamedFrom ?? app.app].some((each) => own.mayUse(kind, name, each));
 
-const certificate: Check = (name, { own, app }) =>
-  !own.has('certificate', name) &&
-  !namesOf(app.certificates ?? []).includes(name) &&
+const noSecret = (name: string): string =>
+  `the apps of this token have no secret ${name}; set it with this token first, or ask an admin to allow it`;
+
+const certificate: Check = (name, place) =>
+  !mayUse('certificate', name, place) &&
+  !namesOf(place.app.certificates ?? []).includes(name) &&
   `the apps of this token have no certificate ${name}`;
+
+/** A backend or provider of the team's choice gets the value, so a permission to use the secret is not enough. */
+const sentSecret: Check = (name, place) => {
+  const { own } = place;
+  if (!mayUse('secret', name, place)) return noSecret(name);
+  if (!own.has('secret', name))
+    return `a server would get the secret ${name}, which belongs to somebody else; only an admin can apply that`;
+  // Without recorded owners, nothing keeps a guard from restoring the value of another owner.
+  const isUnsettled =
+    !storesItemOwners(own.state) && callHooks(own.state, 'undoableRevisions', own.state, name).flat().length > 0;
+  return (
+    isUnsettled &&
+    `a guard can still restore an earlier value of the secret ${name}; confirm that change, or wait for its end`
+  );
+};
 
 function addressError({ scope, pool }: Place, host: string, port: number | null, healthPort: unknown) {
   const checked = typeof healthPort === 'number' ? healthPort : (pool.health?.port ?? port);
@@ -75,15 +96,8 @@ export const VALUE_CHECKS: Readonly<Record<Meaning, Check>> = {
     `the apps of this token have no pool ${name}`,
   certificate,
   authority: certificate,
-  secret: (name, { own }) => !own.has('secret', name) && noSecret(name),
-  // A backend or provider of the team's choice gets the value, which the team must therefore know already.
-  sentSecret(name, { own }) {
-    if (!own.has('secret', name) || !own.hasStored('secret', name)) return noSecret(name);
-    return (
-      own.mayLoseSecret(name) &&
-      `a guard can still restore somebody else's value of the secret ${name}; confirm that change, or wait for its end`
-    );
-  },
+  secret: (name, place) => !mayUse('secret', name, place) && noSecret(name),
+  sentSecret,
   sharedName,
   // The name of a limit gets the app's prefix unless it has it already.
   limitName: (name, place) =>

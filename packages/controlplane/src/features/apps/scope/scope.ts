@@ -12,6 +12,7 @@ import { within } from '../input/file-paths.ts';
 import type { Proposal } from '../planning/proposal.ts';
 import { scopeErrors } from './scope-file.ts';
 import { type Origin, readRoutes } from '../resources/site.ts';
+import type { AppRecord } from '../state/commands.ts';
 import { currentVersion, liveApp, liveApps, namesIn } from '../state/rows.ts';
 import type { Target } from '../planning/target.ts';
 import { appOf } from '../resources/versions.ts';
@@ -77,6 +78,12 @@ export function liftableRules(state: ReadonlyState, scope: TokenScope, { targets
   const hosts = new Set(targets.flatMap(({ app }) => app.hosts));
   return ({ route }: { readonly route: AnyRoute }): boolean =>
     hosts.has(siteOf(route)) || own.has('host', siteOf(route));
+}
+
+/** Marks the apps that the token creates under the name of one that was deleted before the token existed. */
+export function startingOver(state: ReadonlyState, scope: TokenScope, records: readonly AppRecord[]): AppRecord[] {
+  const own = new Holdings(state, scope);
+  return records.map((record) => (own.isPredecessor(record.name) ? { ...record, startsOver: true } : record));
 }
 
 function foreignItems(own: Holdings, { owns, leftovers, origins, previous }: Target): string[] {

@@ -19,8 +19,10 @@ import {
 } from '../../configuration/state/index.ts';
 import { basisOf, keysOfChange } from './basis.ts';
 import type { AppChange, AppRecord } from './commands.ts';
+import { recordUses } from './item-owners.ts';
 import { evictRemoved } from './lifecycle.ts';
 import { keyOf, type KeyKind, liveApp, namesIn, withVersion, writeApps } from './rows.ts';
+import { followRenaming, startOver } from './succession.ts';
 import type { AppRow } from './tables.ts';
 
 declare module '../../../state/feature.ts' {
@@ -64,12 +66,17 @@ function changeApps(context: Context, command: AppChange): CommandResult {
     version?.restores === undefined ? [] : namesIn([...(owns ?? []), ...(liveApp(state, name)?.owns ?? [])], 'pool'),
   );
   const ownership = ownershipOf(state, command, planned.plan);
+  for (const { name, startsOver } of records) if (startsOver === true) startOver(state, name);
   writeApps(
     state,
     records.map((record) => rowAfter(context, record)),
   );
   const target = records.length === 1 ? `app ${records[0]?.name}` : 'config';
   commitPlan(context, planned.plan, { target, summary, ownership });
+  for (const { name, uses = [], renamedFrom } of records) {
+    if (renamedFrom !== undefined) followRenaming(context, renamedFrom, name);
+    recordUses(context, name, uses);
+  }
   if (restoredPools.length > 0) callHooks(state, 'onAppRolledBack', context, restoredPools);
   if (records.some(({ owns }) => owns === null)) evictRemoved(state);
   return ok(context, true, created);

@@ -6,6 +6,7 @@ import type { UndoRow } from '../../../state/rows.ts';
 import type { ReadonlyState, State } from '../../../state/state.ts';
 import type { ConfigPlan } from '../../configuration/state/index.ts';
 import { currentVersion, everOwned, keyOf, liveApp, namesIn, withVersion, writeApps } from './rows.ts';
+import { forgetApps } from './succession.ts';
 import type { AppRow, VersionRow } from './tables.ts';
 
 /** The rows of this many removed apps are always kept, and further ones while the history can restore their resources. */
@@ -48,13 +49,14 @@ export function removeEmptyApps({ state, index }: Context, plan: ConfigPlan, und
 }
 
 export function evictRemoved(state: State): void {
-  const { apps, history, meta } = state;
+  const { history, meta } = state;
   const rows = allRows(state).filter(({ removedRevision }) => removedRevision !== undefined);
   const newestFirst = rows.toSorted((a, b) => (b.removedRevision ?? 0) - (a.removedRevision ?? 0));
-  for (const [at, { name, removedRevision = 0 }] of newestFirst.entries()) {
+  const evicted = newestFirst.flatMap(({ name, removedRevision = 0 }, at) => {
     const isRestorable = removedRevision > meta.revision || history.has(String(removedRevision));
-    if (at >= (isRestorable ? REMOVED_MAX_COUNT : REMOVED_KEPT_COUNT)) apps.delete(name);
-  }
+    return at >= (isRestorable ? REMOVED_MAX_COUNT : REMOVED_KEPT_COUNT) ? name : [];
+  });
+  forgetApps(state, evicted);
 }
 
 /** What a guard has undone is not an edit, so the apps return to their previous versions, and removed ones come back. */

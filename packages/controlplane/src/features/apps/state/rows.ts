@@ -3,6 +3,7 @@ import type { Context } from '../../../state/context.ts';
 import type { ReadonlyState, State } from '../../../state/state.ts';
 import { recordsOwners } from '../../configuration/state/index.ts';
 import { keptVersions, VERSIONS_MAX_COUNT } from './eviction.ts';
+import { recordDeletion } from './succession.ts';
 import type { AppRow, VersionContent, VersionRow } from './tables.ts';
 
 export type KeyKind = 'host' | 'pool' | 'certificate' | 'listener';
@@ -65,8 +66,9 @@ export function sizeOfVersions(versions: readonly VersionContent[]): number {
 export const sizeOfAllVersions = ({ apps }: ReadonlyState): number =>
   Array.from(apps.entries()).reduce((bytes, [, { versions }]) => bytes + sizeOfVersions(versions), 0);
 
-/** Changes whenever any app does. */
-export const appsDigest = ({ apps }: ReadonlyState): string => `${apps.lo}.${apps.hi}`;
+/** Changes whenever any app does, or the owner of a secret or certificate. */
+export const appsDigest = ({ apps, itemOwners }: ReadonlyState): string =>
+  [apps, ...(itemOwners.size > 0 ? [itemOwners] : [])].map(({ lo, hi }) => `${lo}.${hi}`).join('.');
 
 /** Writes rows in one step, so that keys can move between them. A key that another app has is left out. */
 export function writeApps(state: State, rows: readonly AppRow[]): void {
@@ -76,6 +78,7 @@ export function writeApps(state: State, rows: readonly AppRow[]): void {
     const isLive = row.removedRevision === undefined;
     const owns = isLive ? [...new Set(row.owns)].filter((key) => !appClaims.has(key)) : row.owns;
     if (isLive) for (const key of owns) appClaims.set(key, row.name);
+    else if (liveApp(state, row.name) !== undefined) recordDeletion(state, row.name);
     apps.set(row.name, { ...row, owns });
   }
 }

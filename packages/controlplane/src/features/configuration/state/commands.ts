@@ -61,12 +61,22 @@ export interface ConfigRollback extends Envelope, Guardable {
   readonly keep?: readonly Kept[];
 }
 
+/** A change of who owns a secret or certificate, and of the apps that may use it. */
+export interface OwnerChange {
+  /** Null for the cluster. If absent, the owner stays, and a new item is the cluster's. */
+  readonly app?: string | null;
+  readonly allow?: readonly string[];
+  readonly disallow?: readonly string[];
+}
+
 export interface ResourcePut extends Envelope, Guardable, Versioned, ResourceRef {
   readonly type: 'resource.put';
   /** The complete resource. Its name may be omitted, and must otherwise equal `name`. */
   readonly value: unknown;
   /** Fails with ALREADY_EXISTS if the resource exists. Requires feature level `LEVEL_OF.ifAbsent`. */
   readonly ifAbsent?: boolean;
+  /** Only for a secret or certificate. Requires feature level `LEVEL_OF.itemOwners`. */
+  readonly ownership?: OwnerChange;
 }
 
 export interface ResourcePatch extends Envelope, Guardable, Versioned, ResourceRef {

@@ -2,8 +2,8 @@
  * Commands that change the configuration. Each is first planned, which validates it against the state at its log
  * position, and then committed. A dry run stops after planning.
  */
-import { type Config, type ErrorDetail, isObject, LEVEL_OF } from '@flotilla/shared';
-import { fillKeptSettings, KEPT_KEY, validateConfig, validateRelations } from '@flotilla/shared/schema';
+import { type Config, type ErrorDetail, LEVEL_OF } from '@flotilla/shared';
+import { fillKeptSettings, validateConfig, validateRelations } from '@flotilla/shared/schema';
 import { type Context, ok, refuse } from '../../../state/context.ts';
 import { clusterLevel } from '../../../state/feature-level.ts';
 import { callHooks } from '../../../state/feature.ts';
@@ -11,7 +11,7 @@ import type { CommandResult } from '../../../state/result.ts';
 import { backendKey, type ReadonlyState } from '../../../state/state.ts';
 import { BackendSetPlan } from './backend-set-plan.ts';
 import { ownershipOfRollback } from './changed-owners.ts';
-import type { BackendSet, ConfigReplace, ConfigRollback, ResourcePut } from './commands.ts';
+import type { BackendSet, ConfigReplace, ConfigRollback } from './commands.ts';
 import { commitPlan, emptyPlan, isEmptyPlan, planDocument } from './config-plan.ts';
 import { recordInput, withCommit } from './inputs.ts';
 import { keptValues } from './kinds.ts';
@@ -99,15 +99,10 @@ export function applyConfigCommand(context: Context, command: ConfigCommand): Co
     });
   }
   if (command.type === 'config.rollback') callHooks(context.state, 'afterRollback', context, command.revision);
-  if (command.type === 'resource.put' && (command.kind === 'certificate' || givesSecret(command)))
-    callHooks(context.state, 'onResourceStored', context, `${command.kind}/${command.name}`, created === true);
+  if (command.type === 'resource.put' && (command.kind === 'certificate' || command.kind === 'secret'))
+    callHooks(context.state, 'onResourceStored', context, command, created === true);
   if (input !== undefined) recordInput(context, input);
   return ok(context, changed, created);
-}
-
-/** The placeholder for the stored value does not show that the author knows that value. */
-function givesSecret({ kind, value }: ResourcePut): boolean {
-  return kind === 'secret' && isObject(value) && value['value'] !== KEPT_KEY;
 }
 
 function mayTakeLong(command: ConfigCommand): boolean {
@@ -138,7 +133,11 @@ function planRollback(state: ReadonlyState, command: ConfigRollback, level: numb
   if (!validated.ok) return invalidConfig(validated.errors);
   const planned = planTarget(state, document, validated.warnings);
   const error = callHooks(state, 'restoreError', state, planned.plan, command.revision + 1).find(Boolean);
-  if (error) return refused('CONFLICT', `${error}; to restore its earlier value too, use --exact`);
+  const remedy =
+    level < LEVEL_OF.itemOwners
+      ? 'to restore its earlier value too, use --exact'
+      : 'choose a later revision, or roll back with --keep-apps and without --exact';
+  if (error) return refused('CONFLICT', `${error}; ${remedy}`);
   return { ...planned, summary: `back to revision ${command.revision}: ${planned.summary}` };
 }
 

@@ -4,6 +4,7 @@ import type { DiscoverConfig } from '@flotilla/shared/schema';
 import type { Context } from '../../../state/context.ts';
 import type { PoolRow, UndoRow } from '../../../state/rows.ts';
 import type { ReadonlyState, State } from '../../../state/state.ts';
+import type { ResourcePut } from './commands.ts';
 import type { Change, ConfigPlan, PlannedOk, ResourceCommand } from './plan-result.ts';
 import type { ServedCertificate } from './tables.ts';
 
@@ -17,8 +18,8 @@ export interface BackendChange {
 }
 
 export interface ConfigurationHooks {
-  /** Called after a write of a single secret or certificate has stored it. `key` is like `secret/users`. */
-  readonly onResourceStored?: (context: Context, key: string, isCreated: boolean) => void;
+  /** Called after a write of a single secret or certificate has stored it. */
+  readonly onResourceStored?: (context: Context, command: ResourcePut, isCreated: boolean) => void;
   /** Returns why a command may not write to its target, or null. Called before planning. */
   readonly ownershipError?: (state: ReadonlyState, command: ResourceCommand) => string | null;
   /** Returns what a valid plan would take from provided resources. The plan is rejected if there is anything. */
@@ -41,6 +42,8 @@ export interface ConfigurationHooks {
   readonly appOfKey?: (state: ReadonlyState, key: string) => string | undefined;
   /** Returns the keys that no app owns now, but that one may have owned at the revision, each with that app. */
   readonly keysReleasedSince?: (state: ReadonlyState, revision: number) => (readonly [key: string, app: string])[];
+  /** Whether the secret or certificate with a key such as `secret/users` was stored for an app. */
+  readonly isStoredForApp?: (state: ReadonlyState, key: string) => boolean;
   /** Called before the row of a pool is written, or removed if `next` is null. */
   readonly beforePoolChanges?: (context: Context, name: string, next: PoolRow | null) => void;
   /** Called after a plan has written or removed a pool and its backends. */

@@ -1,6 +1,7 @@
 /** Registers the configuration's tables and commands with the replicated state machine. */
 import { KIND_OF, LEVEL_OF, LIST_NAMES } from '@flotilla/shared';
 import {
+  closed,
   ConfigSchema,
   GuardSchema,
   id,
@@ -41,6 +42,7 @@ export { removeBackend, writeBackend } from './backend-rows.ts';
 export { changedNames } from './changed-names.ts';
 export { appOwner, ownershipOfRollback, ownershipOfUndo, ownersOfPlan, recordsOwners } from './changed-owners.ts';
 export { planConfigCommand, revisionMismatchOf } from './config-commands.ts';
+export type { OwnerChange, ResourcePut } from './commands.ts';
 export { commitPlan, isEmptyPlan, planDocument, undoOf } from './config-plan.ts';
 export { type Delta, type DeltaRows, DeltaSchema, EMPTY_DELTA, planDelta, planDeltaRows } from './delta.ts';
 export { backendIds, discoveredId, isDiscovered, markPool, readDiscover } from './found-backends.ts';
@@ -101,6 +103,13 @@ function laterKinds(): Record<string, number> {
   const later = laterProperties(ConfigSchema);
   return Object.fromEntries(LIST_NAMES.flatMap((list) => (later[list] ? [[KIND_OF[list], later[list]]] : [])));
 }
+
+const appList = (description: string) => Type.Optional(Type.Array(id('App.'), { maxItems: 100, description }));
+export const OwnerChangeSchema = closed({
+  app: Type.Optional(Type.Union([id('App.'), Type.Null()], { description: 'The new owner, or null for the cluster.' })),
+  allow: appList('The apps that may use it from now on.'),
+  disallow: appList('The apps that may no longer use it.'),
+});
 
 const ifMatch = Type.Optional(countField);
 const ifVersion = since(LEVEL_OF.ifVersion, Type.Optional(Type.String({ pattern: VERSION_PATTERN })));
@@ -176,6 +185,7 @@ export const configurationState: StateFeature<ConfigurationFeatureCommand, Confi
         ...resource,
         value: anything,
         ifAbsent: since(LEVEL_OF.ifAbsent, Type.Optional(Type.Boolean())),
+        ownership: since(LEVEL_OF.itemOwners, Type.Optional(OwnerChangeSchema)),
       }),
       apply: applyConfigCommand,
       asRequested: withoutIfApps,

@@ -2,15 +2,16 @@
 import { LEVEL_OF } from '@flotilla/shared';
 import { closed, id, oneOf } from '@flotilla/shared/schema';
 import Type from 'typebox';
+import { forgetRemoved, recordAuthor, restoreError, trackOwners } from '../../../migrations/tokens/stored-items.ts';
 import { commandSchema, countField } from '../../../state/command-schema.ts';
 import type { StateFeature } from '../../../state/feature.ts';
 import { Table } from '../../../state/table.ts';
 import type { TokensCommand } from './commands.ts';
-import { forgetRemoved, recordAuthor, restoreError, trackOwners } from './owners.ts';
 import type { TokensTables } from './tables.ts';
 import { applyCreate, applyRevoke } from './tokens.ts';
 
-export { ownerBefore } from './owners.ts';
+export { ownerBefore } from '../../../migrations/tokens/stored-items.ts';
+export { matchesAny } from './patterns.ts';
 export type { TokenPeriod } from './tables.ts';
 export { tokenPeriods } from './tokens.ts';
 

@@ -23,10 +23,7 @@ export interface TokenPeriod {
 export interface TokensTables {
   /** By name. */
   readonly apiTokens: Table<TokenRow>;
-  /**
-   * The `apps` of the token that has last stored a secret or certificate, by keys such as `secret/users`. They own the item
-   * while nothing uses it.
-   */
+  /** Only below feature level 12: the `apps` of the token that has last stored an item, by keys such as `secret/users`. */
   readonly scopedItems: Table<readonly string[]>;
   /** The rows of `scopedItems` that the secrets of a revision had before it, by revision. */
   readonly formerOwners: Table<readonly { readonly secret: string; readonly apps: readonly string[] | null }[]>;

@@ -1,23 +1,32 @@
 /**
- * Records which team has stored a secret or certificate. That team may send a secret to its own backends, so an earlier
- * value must return together with its owner.
+ * The rules below feature level 12, which record the team that has stored a secret or certificate. That team could send a
+ * secret to its own backends, so an earlier value returns together with its owner.
  */
-import { LEVEL_OF, type StoredListener } from '@flotilla/shared';
-import { filtersOf, secretsOfPool } from '@flotilla/shared/schema';
-import type { Context } from '../../../state/context.ts';
-import { clusterLevel } from '../../../state/feature-level.ts';
-import { callHooks } from '../../../state/feature.ts';
-import type { PoolRow } from '../../../state/rows.ts';
-import type { ReadonlyState, State } from '../../../state/state.ts';
-import { type ConfigPlan, readHistory } from '../../configuration/state/index.ts';
-import { matchesAny } from './patterns.ts';
-import { scopedTokenOf } from './tokens.ts';
+import { isObject, LEVEL_OF, type StoredListener } from '@flotilla/shared';
+import { filtersOf, KEPT_KEY, secretsOfPool } from '@flotilla/shared/schema';
+import type { Context } from '../../state/context.ts';
+import { clusterLevel } from '../../state/feature-level.ts';
+import { callHooks } from '../../state/feature.ts';
+import type { PoolRow } from '../../state/rows.ts';
+import type { ReadonlyState, State } from '../../state/state.ts';
+import { type ConfigPlan, readHistory, type ResourcePut } from '../../features/configuration/state/index.ts';
+import { matchesAny } from '../../features/tokens/state/patterns.ts';
+import { scopedTokenOf } from '../../features/tokens/state/tokens.ts';
+
+const tracksOwners = (state: ReadonlyState): boolean =>
+  clusterLevel(state) >= LEVEL_OF.storedItems && clusterLevel(state) < LEVEL_OF.itemOwners;
+
+/** The placeholder for the stored value does not show that the author knows that value. */
+const givesValue = ({ kind, value }: ResourcePut): boolean =>
+  kind === 'certificate' || (isObject(value) && value['value'] !== KEPT_KEY);
 
 /**
  * After a hand-over, the new value must not fall back to the first team once no app uses it. An admin's secret never gets a
  * record, because that would let the team send the value that the admin sets next.
  */
-export function recordAuthor({ state, author }: Context, key: string, isCreated: boolean): void {
+export function recordAuthor({ state, author }: Context, command: ResourcePut, isCreated: boolean): void {
+  if (clusterLevel(state) >= LEVEL_OF.itemOwners || !givesValue(command)) return;
+  const key = `${command.kind}/${command.name}`;
   const apps = scopedTokenOf(state, author)?.scope?.apps;
   if (apps === undefined) return;
   const isSameTeam = state.scopedItems.get(key)?.every((app) => matchesAny(apps, app)) ?? key.startsWith('secret/');
@@ -40,7 +49,7 @@ export function ownerBefore(state: ReadonlyState, name: string, revision: number
 /** Remembers the owners of the values that a plan replaces, and restores those of the values that it brings back. */
 export function trackOwners({ state, index, action }: Context, { secrets }: ConfigPlan): void {
   const names = Object.keys(secrets);
-  if (names.length === 0 || clusterLevel(state) < LEVEL_OF.storedItems) return;
+  if (names.length === 0 || !tracksOwners(state)) return;
   const { scopedItems, formerOwners, history } = state;
   const owners = names.map((secret) => ({ secret, apps: scopedItems.get(`secret/${secret}`) ?? null }));
   formerOwners.set(String(index), owners);
@@ -67,7 +76,7 @@ function added(before: readonly string[], after: readonly string[]): string[] {
 
 /** A restored health check or login must not send a team's backend the value that somebody else has stored since. */
 export function restoreError(state: ReadonlyState, plan: ConfigPlan, revision: number): string | null {
-  if (clusterLevel(state) < LEVEL_OF.storedItems) return null;
+  if (!tracksOwners(state)) return null;
   const sent = [
     ...Object.entries(plan.pools).map(([name, row]) =>
       added(sentToBackends(state.pools.get(name)), sentToBackends(row)),

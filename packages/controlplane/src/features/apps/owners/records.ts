@@ -1,0 +1,60 @@
+/** Adds to the records of a change of apps what it means for the owners and permissions of secrets and certificates. */
+import { type ErrorDetail, KIND_OF } from '@flotilla/shared';
+import type { ReadonlyState } from '../../../state-machine/index.ts';
+import { joinPath } from '../input/file-paths.ts';
+import { refuseConflicts } from '../planning/batch.ts';
+import type { Target, Wish } from '../planning/target.ts';
+import type { AppRecord } from '../state/commands.ts';
+import { storesItemOwners } from '../state/item-owners.ts';
+import { isRestrictedSince } from '../state/restored-items.ts';
+import { ownerRowOf } from './owner-of.ts';
+
+/**
+ * Whoever may apply a file thereby allows the app what the file names. `scope/` has made sure that a team names only what it
+ * has. `targets` are those of `wishes`, in the same order.
+ */
+export function withOwnership(
+  state: ReadonlyState,
+  records: readonly AppRecord[],
+  wishes: readonly Wish[],
+  targets: readonly Target[],
+): readonly AppRecord[] {
+  if (!storesItemOwners(state)) return records;
+  const additions = new Map<string, Pick<AppRecord, 'uses' | 'renamedFrom'>>();
+  for (const [at, wish] of wishes.entries()) {
+    const { app } = wish.app;
+    const previous = targets[at]?.previous?.name ?? app;
+    const needed = lackingPermissions(state, wish, previous);
+    if (wish.restores !== undefined) refuseWithdrawn(state, wish, needed);
+    const uses = [...new Set(needed.map(({ key }) => key))];
+    additions.set(app, { ...(uses.length > 0 && { uses }), ...(previous !== app && { renamedFrom: previous }) });
+  }
+  return records.map((record) => ({ ...record, ...additions.get(record.name) }));
+}
+
+function lackingPermissions(state: ReadonlyState, { references }: Wish, app: string) {
+  return references.flatMap(({ list, name, path }) => {
+    const key = `${KIND_OF[list]}/${name}`;
+    const { app: owner, team, allowed } = ownerRowOf(state, key);
+    const isOwn = state.appClaims.get(key) === app || (owner === app && team === undefined);
+    return list === 'pools' || isOwn || allowed.some((each) => each.app === app) ? [] : { key, path };
+  });
+}
+
+/** Nobody reads the file that a rollback restores, so it must not get what has been taken from the app since. */
+function refuseWithdrawn(
+  state: ReadonlyState,
+  { app, prefix, restores = 0 }: Wish,
+  needed: readonly { key: string; path: string }[],
+): void {
+  const details = needed
+    .filter(({ key }) => isRestrictedSince(state, key, restores + 1))
+    .map(
+      ({ key, path }): ErrorDetail => ({
+        path: joinPath(prefix, path),
+        message: `the ${key.replace('/', ' ')} has changed hands or was disallowed since`,
+      }),
+    );
+  const hint = `Choose another revision. An admin can also allow it, with flotilla secrets allow NAME ${app.app}, or certs allow.`;
+  refuseConflicts(details, `app ${app.app} may no longer use what that version names`, hint);
+}
