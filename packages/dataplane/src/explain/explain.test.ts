@@ -59,6 +59,18 @@ test('names the pool of a filter that applies to only one share of a split', () 
   ]);
 });
 
+test.each([
+  [{ type: 'maintenance' }, 503],
+  [{ type: 'maintenance', enabled: false }, null],
+  [{ type: 'maintenance', when: { pathPrefix: '/elsewhere' } }, null],
+  [{ type: 'deny', status: 404 }, 404],
+  [{ type: 'deny', ratio: 0.5 }, null],
+] as const)('gives backends no share if the filter %j responds with %s', (filter, status) => {
+  const routes = [{ pool: 'a', filters: [filter] }];
+  const { action, pools } = explain(configuredSnapshot({ routes }, { pools: { a: 1 } }), request)!;
+  expect([action, pools.length]).toMatchObject(status === null ? [{}, 1] : [{ type: 'respond', status }, 0]);
+});
+
 test('reports traffic shares instead of a backend for a non-deterministic algorithm', () => {
   const backends = [
     backendSpec('b1', { weight: 300 }),

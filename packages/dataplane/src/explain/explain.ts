@@ -9,6 +9,7 @@ import {
   type BackendCandidate,
   exclusionReason,
   type ExplainRequest,
+  type FilterConfig,
   filterName,
   type ListenerSpec,
   type PoolExplanation,
@@ -70,10 +71,19 @@ export function explain(snapshot: RoutingSnapshot, request: ExplainRequest): Rou
   const { engine } = listener.spec;
   const context = { ...decision.request, tried: [] };
   const [isHttp, sessions] = [readsRequests(listener, input.host), sessionsOf(snapshot, request)];
-  const pools = explainPools(table, route, { engine, isHttp, sessions, context, snapshot });
   const { match, action } = route.spec;
-  const position = listener.spec.routes.indexOf(route.spec);
-  return { index, revision, route: position, refusal: '', match, filters, action: explainAction(action), pools };
+  const matched = { index, revision, route: listener.spec.routes.indexOf(route.spec), refusal: '', match, filters };
+  const [status] = decision.filters.flatMap(({ config, applies }) => (applies === true ? certainStatus(config) : []));
+  if (status !== undefined) return { ...matched, action: { type: 'respond', status }, pools: [] };
+  const pools = explainPools(table, route, { engine, isHttp, sessions, context, snapshot });
+  return { ...matched, action: explainAction(action), pools };
+}
+
+/** Returns the status with which a filter responds to every request that meets its conditions, if there is one. */
+function certainStatus(config: FilterConfig): number[] {
+  if (config.forPool !== undefined) return [];
+  if (config.type === 'maintenance' && config.enabled) return [503];
+  return config.type === 'deny' && config.ratio === 1 ? [config.status] : [];
 }
 
 interface DecisionInput {
