@@ -39,24 +39,26 @@ async function run(code: number, ...args: string[]): Promise<string> {
   return result.stdout + result.stderr;
 }
 
+const visit = (host: string) =>
+  new Promise((resolve) =>
+    get({ host: '127.0.0.1', port: node.webPort, headers: { host }, agent: false }, (response) =>
+      response.resume().on('end', resolve),
+    ),
+  );
+
 const idOf = (address: string): string => address.replaceAll(/[.:]/g, '-');
 
 it.each(['apps', 'status', 'health', 'history'])('limits `%s` to the app with a name or host', async (command) => {
   for (const name of NAMES) {
     const text = await run(0, command, name);
     expect(text).toContain('shop');
-    // The status lists all problems of the cluster.
-    expect(text).not.toMatch(command === 'status' ? /^(blog|hosts.*blog)/m : /blog/);
+    expect(text).not.toContain('blog');
   }
   expect(await run(1, command, 'nothing.test')).toContain('no app has the name or host nothing.test');
 });
 
 it('shows the problems and failures of one app, with the address of its backend', async () => {
-  await new Promise((resolve) =>
-    get({ host: '127.0.0.1', port: node.webPort, headers: { host: 'blog.test' }, agent: false }, (response) =>
-      response.resume().on('end', resolve),
-    ),
-  );
+  await visit('blog.test');
   await waitFor('the problem of blog', async () => (await node.run('problems')).stdout.includes('pool-down'));
   const status = await run(0, 'status', 'blog');
   expect(status).toMatch(new RegExp(`pool-down[^]*blog +${dead} +down`));
@@ -65,6 +67,21 @@ it('shows the problems and failures of one app, with the address of its backend'
     expect(await run(0, 'failures', ...args)).toContain('GET blog.test/');
   expect(await run(0, 'failures', '--app', 'shop')).toContain('none found');
   expect(await run(0, 'failures', 'no-such-request')).toContain('none found');
+  expect(await run(1, 'problems', '--app', 'blog.test')).toContain('pool-down');
+  expect(await run(0, 'problems', '--app', 'shop')).not.toContain('blog');
+  expect(await run(3, 'problems', '--app', 'nothing')).toContain('no app has the name');
+  const events = await run(0, 'events', '--app', 'shop');
+  expect([events.includes('app shop'), events.includes('blog')]).toEqual([true, false]);
+});
+
+it('traces all hosts of one app', async () => {
+  const { id } = JSON.parse(await run(0, 'trace', '--app', 'shop', '--detach', '--output', 'json'));
+  await waitFor('a traced request', async () => {
+    for (const host of ['blog.test', 'www.shop.test']) await visit(host);
+    return (await run(0, 'trace', id)).includes('www.shop.test');
+  });
+  expect(await run(0, 'trace', id)).not.toContain('blog');
+  await run(0, 'trace', id, '--end');
 });
 
 it('shows a generated id as the address in text, and keeps it in JSON', async () => {
@@ -85,6 +102,9 @@ it('changes a backend that is named by its address, unless two pools have it', a
   expect(await backend()).toMatchObject({ state: 'draining', weight: 7 });
   await put('twin', { hosts: ['twin.test'], backends: [{ id: 'b1', address: live }] });
   expect(await run(64, 'undrain', live)).toContain('twin/b1');
+  expect(await run(0, 'drain', '--app', 'twin', live)).toContain('twin/b1 gets no new sessions');
+  expect(await run(0, 'undrain', '--app', 'twin.test', 'b1')).toContain('twin/b1 is enabled');
+  expect(await run(1, 'drain', '--app', 'blog', live)).toContain('have no backend');
   await run(0, 'undrain', `shop/${live}`);
   expect(await backend()).toMatchObject({ state: 'enabled' });
   expect(await run(0, 'health', 'twin')).toMatch(/^twin +b1 /m);
@@ -100,6 +120,7 @@ it('follows the routes of an app to a pool that it does not own, and deploys onl
   const pools = [{ name: 'portal-auth', ...pool }];
   await put('portal', { hosts: ['portal.test'], routes: [{ pool: 'common' }], filters: [login], pools });
   expect(await run(0, 'health', 'portal')).toMatch(/^common +b1 /m);
+  expect(await run(1, 'drain', '--app', 'portal', 'common/b1')).toContain('have no backend');
   for (const name of ['portal', 'portal.test'])
     expect(await run(64, 'deploy', name, '--', 'true')).toContain('app portal uses common');
   await put('store', { hosts: ['store.test'], routes: [{ pool: 'web-v1' }], pools: [{ name: 'web-v1', ...pool }] });

@@ -34,7 +34,7 @@ it("points to the command's help after a usage error", async () => {
     [['weight', 'api'], './flotilla weight --help'],
     [['members', 'remove'], './flotilla members remove --help'],
     [['nonsense'], './flotilla --help'],
-    [['events', 'shop'], 'For one app: ./flotilla history NAME'],
+    [['events', 'shop'], 'For one app: ./flotilla events --app NAME'],
     [['top', 'shop'], 'For one app: ./flotilla top --host HOST'],
     [['remove', 'shop'], './flotilla delete app shop'],
     [['remove', 'app', 'shop'], './flotilla delete app shop'],

@@ -67,6 +67,7 @@ export const PROBLEM_CODES = [
   'backend-rejecting',
   'login-unrestricted',
   'config-too-large',
+  'host-without-route',
 ] as const;
 
 export type ProblemCode = (typeof PROBLEM_CODES)[number];

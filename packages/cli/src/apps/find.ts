@@ -33,9 +33,27 @@ export async function findApp(client: ApiClient, target: string, query: Query = 
   return existingApp(items, target);
 }
 
-/** An app can send requests to a pool of the cluster, and own one that only its filters use. */
-export const usesPool = ({ pools, routedPools }: AppSummary, pool: string): boolean =>
-  pools.includes(pool) || routedPools.includes(pool);
+/** Converts an id or an address, with or without its pool, to `POOL/ID`. A shared pool serves others too, so it does not count. */
+export async function findAppBackend(client: ApiClient, target: string, backend: string): Promise<string> {
+  const app = (await findApp(client, target)).name;
+  const { pools } = await client.get('GET /v1/topology', { query: { app } });
+  const found = pools
+    .filter((pool) => pool.app === app)
+    .flatMap(({ name, backends }) =>
+      backends.flatMap(({ id, address }) => {
+        const names = [id, address].flatMap((text) => [text, `${name}/${text}`]);
+        return names.some((text) => text.toLowerCase() === backend.toLowerCase()) ? `${name}/${id}` : [];
+      }),
+    );
+  const [first] = found;
+  if (first === undefined)
+    throw new CliError(
+      EXIT.failure,
+      oneLine(`the pools that app ${app} owns have no backend ${backend}; see: ${FLOTILLA} health ${app}`),
+    );
+  if (found.length > 1) throw new CliError(EXIT.usage, `${backend} is ambiguous; use one of: ${found.join(', ')}`);
+  return first;
+}
 
 /** A name is not looked up, because a rollback can restore an app that was deleted. */
 export async function findAppName(client: ApiClient, target: string, query: Query = {}): Promise<string> {

@@ -1,5 +1,5 @@
 /** Commands for apps. What needs the schemas, which are slow to load, is imported on demand. */
-export { findApp, findAppIfAny, findAppName, remarkIfAppName, usesPool } from './find.ts';
+export { findApp, findAppBackend, findAppIfAny, findAppName, remarkIfAppName } from './find.ts';
 export { appFields, appsCommand, listApps, showApp } from './inspect.ts';
 export { appArgument, appOption, type ApplyOptions, type RollbackOptions, takeOverOption } from './options.ts';
 

@@ -51,9 +51,9 @@ export interface FoundProblems {
 }
 
 /** Never throws, because `status` and `doctor` are useful without the list. */
-export async function findProblems(client: ApiClient): Promise<FoundProblems> {
+export async function findProblems(client: ApiClient, app?: string): Promise<FoundProblems> {
   try {
-    const list = await client.once('GET /v1/problems');
+    const list = await client.once('GET /v1/problems', { query: { app } });
     return { list, gap: incompleteReason(list) };
   } catch (error) {
     return { list: null, gap: problemsError(error) };

@@ -35,7 +35,10 @@ const summaryFields = {
   routedPools: strings('The pools to which its routes send requests, also those that it does not own.'),
   certificates: strings(),
   listener: nullable(string(), 'The listener that the app has to itself.'),
-  backends: object({ up: integer('Enabled, and not found down.'), total: integer() }),
+  backends: object(
+    { up: integer('Enabled, and not found down.'), total: integer() },
+    'Those of the pools that get its requests, whoever owns them.',
+  ),
   isInMaintenance: boolean(),
   isEdited: boolean('Its resources were changed by other means, apart from states, maintenance and renewals.'),
   deployment: optional(DeploymentSchema),

@@ -10,9 +10,11 @@ const routeKey = string(
   'Identifies the route in its listener. It changes only if the conditions of this route change.',
 );
 const filters = strings('In the order in which they run: the type, or `plugin:` and the name of the plug-in.');
+const app = optional(string('The app that owns it.'));
 
 const RouteSchema = object({
   key: routeKey,
+  position: optional(integer('If the list has only the routes of some apps: the position in the complete list.')),
   name: optional(string('The label `route` of its metrics. Several routes can have the same name.')),
   host: nullable(string(), 'The host or server name that it matches. Null if it matches all.'),
   path: nullable(
@@ -25,6 +27,7 @@ const RouteSchema = object({
   response: string('For `redirect` and `respond`: the status and the location. Otherwise empty.'),
   pools: array(object({ pool: string(), percent: integer() })),
   owner,
+  app,
 });
 
 const ListenerSchema = object({
@@ -39,6 +42,7 @@ const ListenerSchema = object({
     'In the order in which they are tried. `GET /v1/explain` reports a position in this list.',
   ),
   owner,
+  app,
 });
 
 const BackendSchema = object({
@@ -59,6 +63,7 @@ const PoolSchema = object({
     'Including those from DNS and from providers. These have an `owner`, unless their pool has one.',
   ),
   owner,
+  app,
 });
 
 export const TopologySchema = object({

@@ -10,7 +10,7 @@ import {
   type StickySession,
   groupProblems,
 } from '@flotilla/shared';
-import { appArgument, appFields, findApp, usesPool } from '../../apps/index.ts';
+import { appArgument, appFields, findApp } from '../../apps/index.ts';
 import { type ApiClient, LOCAL_READ } from '../../client/index.ts';
 import {
   apiCommand,
@@ -129,11 +129,10 @@ export function healthCommand(): Command {
     .run(async (context, target: string | undefined, options: { local?: boolean }) => {
       const { client, format } = context;
       const query = options.local ? LOCAL_READ : {};
-      const app = target === undefined ? null : await findApp(client, target, query);
-      const health = await client.get('GET /v1/health', { query });
-      const items = health.items.filter(({ pool }) => app === null || usesPool(app, pool));
+      const app = target && (await findApp(client, target, query)).name;
+      const health = await client.get('GET /v1/health', { query: { ...query, app } });
       await showAddresses(context);
-      show(renderList(format, { value: { ...health, items }, rows: items, columns: HEALTH_COLUMNS }));
+      show(renderList(format, { value: health, rows: health.items, columns: HEALTH_COLUMNS }));
     })
     .examples('health', 'health shop', 'health --output json');
 }
@@ -164,7 +163,7 @@ function addressesRow(addresses: readonly AddressSummary[]): [string, unknown][]
 /** More problems would push the summary off the screen. */
 const LISTED_PROBLEMS_COUNT = 5;
 
-function showProblems({ list, gap }: FoundProblems, { warnings }: NodeStatus): void {
+function showProblems({ list, gap }: FoundProblems, { warnings }: Pick<NodeStatus, 'warnings'>): void {
   const { items = [], omittedCount = 0 } = list ?? {};
   const groups = groupProblems(items);
   const listed = groups.slice(0, LISTED_PROBLEMS_COUNT);
@@ -189,15 +188,13 @@ function showAddressRepairs(addresses: readonly AddressSummary[]): void {
 async function showAppStatus(context: ApiContext, target: string): Promise<void> {
   const { client, format } = context;
   const app = await findApp(client, target, LOCAL_READ);
-  const { items } = await client.get('GET /v1/health', { query: LOCAL_READ });
-  const health = items.filter(({ pool }) => usesPool(app, pool));
-  const found = await findProblems(client);
+  const { items: health } = await client.get('GET /v1/health', { query: { ...LOCAL_READ, app: app.name } });
+  const found = await findProblems(client, app.name);
   await showAddresses(context);
   show(renderRecord(format, { ...app, health, ...(found.list && { problems: found.list }) }, appFields(app)));
   if (format !== 'table') return;
-  // An app also depends on nodes, listeners and shared certificates, so none of the cluster's problems is left out.
-  if (found.list?.items.length) show('\nProblems of the whole cluster:');
-  showProblems(found, await client.get('GET /v1/status'));
+  if (found.list?.items.length) show('');
+  showProblems(found, { warnings: [] });
   if (health.length > 0) show(`\n${renderList(format, { value: null, rows: health, columns: HEALTH_COLUMNS })}`);
 }
 

@@ -1,6 +1,7 @@
 /** `flotilla events`: what has happened in a period of the past week. */
 import type { Command } from 'commander';
 import { type ApiResponse, type JournalEntry, oneLine } from '@flotilla/shared';
+import { appOption, findAppName } from '../../apps/index.ts';
 import {
   apiCommand,
   type ApiContext,
@@ -20,21 +21,33 @@ const TOPIC_NAMES: Readonly<Record<string, string>> = {
   checks: 'health checks',
 };
 
+interface Options extends PeriodOptions {
+  readonly limit?: number;
+  readonly app?: string;
+}
+
 export function eventsCommand(): Command {
   return apiCommand('events', 'List the events, problems and changes of the past week')
     .option('--since <time>', 'start of the period, e.g. 2h, 7d, 22:00 or 2026-01-31T09:00Z', '24h')
     .option('--until <time>', 'end of the period (default: now)')
     .option('--limit <n>', 'maximum number of results (default: 200)', numberBetween(1, 1_000))
-    .forOneApp('history NAME')
+    .addOption(appOption('show only what concerns this app'))
+    .forOneApp('events --app NAME')
     .run(runEvents)
-    .examples('events --since 12h', 'events --since 22:00 --until 06:00', 'events --since 7d --output json')
+    .examples(
+      'events --since 12h',
+      'events --app shop',
+      'events --since 22:00 --until 06:00',
+      'events --since 7d --output json',
+    )
     .notes('Times without a zone are in the zone of this machine. A date without a time is midnight in UTC.');
 }
 
-async function runEvents(context: ApiContext, options: PeriodOptions & { readonly limit?: number }): Promise<void> {
+async function runEvents(context: ApiContext, options: Options): Promise<void> {
   const { client, format } = context;
   const period = periodOf(options);
-  const query = { ...period, limit: options.limit };
+  const app = options.app && (await findAppName(client, options.app));
+  const query = { ...period, limit: options.limit, app };
   await showAddresses(context);
   const found = await client.get('GET /v1/journal', { query });
   if (format !== 'table') show(renderValue(format, found));

@@ -3,7 +3,7 @@ import type { Command } from 'commander';
 import type { ApiResponse } from '@flotilla/shared';
 import { backendId } from '@flotilla/shared/yaml';
 import { appOption, findApp, findAppIfAny, remarkIfAppName } from '../../apps/index.ts';
-import { type ApiClient, hasErrorCode, LOCAL_READ, type Query } from '../../client/index.ts';
+import { type ApiClient, LOCAL_READ, type Query } from '../../client/index.ts';
 import {
   apiCommand,
   backendsAt,
@@ -36,9 +36,9 @@ export function failuresCommand(): Command {
       const { client, format } = context;
       const { client: address, host, path, pool, status, limit } = options;
       const backend = options.backend && (await idOf(client, options.backend));
-      const apps = options.app === undefined ? undefined : (await findApp(client, options.app, LOCAL_READ)).name;
+      const app = options.app === undefined ? undefined : (await findApp(client, options.app, LOCAL_READ)).name;
       const { since, until } = periodOf(options);
-      const query = { requestId, client: address, host, path, pool, status, limit, backend, apps, since, until };
+      const query = { requestId, client: address, host, path, pool, status, limit, backend, app, since, until };
       const found = await search(client, query);
       if (since !== undefined && since < found.since)
         remark(colors.yellow(`failures before ${localTime(found.since)} may no longer be stored`));
@@ -70,16 +70,11 @@ async function idOf(client: ApiClient, backend: string): Promise<string> {
 
 /** A request id that finds nothing may be the name or host of an app. */
 async function search(client: ApiClient, query: Filters): Promise<ApiResponse<'GET /v1/failures'>> {
-  const { requestId, apps } = query;
-  const found = await client.get('GET /v1/failures', { query }).catch((error: unknown) => {
-    // The API limits a token for apps to those apps, and lets it choose no others.
-    if (!hasErrorCode(error, 403) || apps === undefined) throw error;
-    remark('this token searches all its apps at once; to narrow the search, add --host');
-    return search(client, { ...query, apps: undefined });
-  });
+  const { requestId, app } = query;
+  const found = await client.get('GET /v1/failures', { query });
   const { items, connections = [], retried = [] } = found;
-  if (requestId === undefined || apps !== undefined || items.length + connections.length + retried.length > 0)
+  if (requestId === undefined || app !== undefined || items.length + connections.length + retried.length > 0)
     return found;
-  const app = await findAppIfAny(client, String(requestId));
-  return app === undefined ? found : search(client, { ...query, requestId: undefined, apps: app.name });
+  const named = await findAppIfAny(client, String(requestId));
+  return named === undefined ? found : search(client, { ...query, requestId: undefined, app: named.name });
 }

@@ -1,7 +1,9 @@
 /** `flotilla problems`: what is wrong now. Its first line and its exit code are those of a Nagios plug-in. */
 import type { Command } from 'commander';
 import { type ApiResponse, groupProblems, oneLine, PROBLEM_SEVERITIES, worstSeverity } from '@flotilla/shared';
+import { appOption, findApp } from '../../apps/index.ts';
 import { CliError } from '../../cli-error.ts';
+import { LOCAL_READ } from '../../client/index.ts';
 import { apiCommand, apiContext, showAddresses } from '../../command-base/index.ts';
 import { FLOTILLA } from '../../invocation.ts';
 import { incompleteReason, type OutputFormat, problemsError, problemText, showDone } from '../../output/index.ts';
@@ -13,15 +15,17 @@ type List = ApiResponse<'GET /v1/problems'>;
 
 interface Options {
   readonly quiet?: boolean;
+  readonly app?: string;
   readonly output: OutputFormat;
 }
 
 export function problemsCommand(): Command {
   const command = apiCommand('problems', 'List what is wrong now, with an exit code for cron and Nagios')
     .option('-q, --quiet', 'print nothing if the exit code is 0')
-    .forOneApp('status NAME')
+    .addOption(appOption('show only what concerns this app'))
+    .forOneApp('problems --app NAME')
     .action(runProblems)
-    .examples('problems', 'problems --quiet', 'problems --output json')
+    .examples('problems', 'problems --quiet', 'problems --app shop', 'problems --output json')
     .notes(`Exit codes: 0 no problems or only planned work, 1 warnings, 2 critical problems, 3 unknown. The state is unknown after
 any error, and if the list is incomplete and has no critical problem.`);
   // Nagios would not understand the usual exit code of a usage error.
@@ -32,10 +36,11 @@ any error, and if the list is incomplete and has no critical problem.`);
   return command;
 }
 
-async function runProblems({ quiet = false, output }: Options, command: Command): Promise<void> {
+async function runProblems({ quiet = false, output, app: target }: Options, command: Command): Promise<void> {
   try {
     const context = apiContext(command);
-    const list = await context.client.get('GET /v1/problems');
+    const app = target && (await findApp(context.client, target, LOCAL_READ)).name;
+    const list = await context.client.get('GET /v1/problems', { query: { app } });
     const state = stateOf(list);
     process.exitCode = EXIT_CODES[state];
     if (quiet && state === 'ok') return;

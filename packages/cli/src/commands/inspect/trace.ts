@@ -4,8 +4,9 @@
  */
 import { type Command, InvalidArgumentError } from 'commander';
 import { EXIT, type Trace } from '@flotilla/shared';
+import { appOption, findApp } from '../../apps/index.ts';
 import { CliError } from '../../cli-error.ts';
-import type { ApiClient } from '../../client/index.ts';
+import { type ApiClient, LOCAL_READ } from '../../client/index.ts';
 import { apiCommand, durationOption, showAddresses } from '../../command-base/index.ts';
 import { FLOTILLA } from '../../invocation.ts';
 import { TRACE_POLL_MS } from '../../limits.ts';
@@ -26,6 +27,7 @@ const DURATION_RANGE = { minMs: 1_000, maxMs: 3_600_000 };
 const ID = /^[0-9a-f]{8}$/;
 
 interface Options {
+  readonly app?: string;
   readonly client?: string;
   readonly path?: string;
   readonly requestId?: string;
@@ -35,8 +37,9 @@ interface Options {
 }
 
 export function traceCommand(): Command {
-  return apiCommand('trace', 'Show live requests on all nodes that match a client, path or request id')
+  return apiCommand('trace', 'Show live requests on all nodes that match an app, client, path or request id')
     .argument('[id]', 'id of an existing trace, to show its results', traceId)
+    .addOption(appOption('filter by app'))
     .option('--client <address>', 'filter by client IP address or CIDR range')
     .option('--path <prefix>', 'filter by path prefix')
     .option('--request-id <id>', 'filter by the X-Request-Id that the client sends')
@@ -54,6 +57,7 @@ export function traceCommand(): Command {
     })
     .examples(
       'trace --client 203.0.113.7',
+      'trace --app shop',
       'trace --path /checkout --duration 30m --detach',
       'trace                      list traces',
       'trace 5f0c2a91             show the results of a trace',
@@ -68,9 +72,10 @@ function traceId(text: string): string {
 async function startOrList(client: ApiClient, format: OutputFormat, options: Options): Promise<void> {
   const { client: address = null, path = null, requestId = null, detach, end: ends } = options;
   if (ends === true) throw new CliError(EXIT.usage, `--end needs a trace id; to list traces, run: ${FLOTILLA} trace`);
-  if (address === null && path === null && requestId === null) return list(client, format);
+  const app = options.app && (await findApp(client, options.app, LOCAL_READ)).name;
+  if (app === undefined && address === null && path === null && requestId === null) return list(client, format);
   const filter = { client: address, path, requestId, seconds: Math.ceil(options.duration / 1_000) };
-  const { body: trace } = await client.call('POST /v1/traces', { body: filter });
+  const { body: trace } = await client.call('POST /v1/traces', { query: { app }, body: filter });
   for (const { id, error } of trace.nodes) if (error !== null) remark(colors.yellow(`cannot trace on ${id}: ${error}`));
   if (detach === true)
     return showDone(format, `tracing until ${trace.until}; to read it: ${FLOTILLA} trace ${trace.id}`, trace);
@@ -82,6 +87,7 @@ async function list(client: ApiClient, format: OutputFormat): Promise<void> {
   const body = await client.get('GET /v1/traces');
   const columns = [
     { title: 'id', get: ({ id }: Trace) => id },
+    { title: 'apps', get: ({ apps }: Trace) => apps ?? null, isOptional: true },
     { title: 'client', get: ({ client: address }: Trace) => address ?? 'any' },
     { title: 'path', get: ({ path }: Trace) => path ?? 'any' },
     { title: 'request id', get: ({ requestId }: Trace) => requestId ?? 'any' },

@@ -2,6 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import type { Option } from 'commander';
 import { type BackendState, type BackendUsage, errorText, EXIT } from '@flotilla/shared';
+import { findAppBackend } from '../../apps/index.ts';
 import { CliError } from '../../cli-error.ts';
 import type { ApiClient } from '../../client/index.ts';
 import { type ApiContext, durationOption, findBackend, showAddresses } from '../../command-base/index.ts';
@@ -90,6 +91,8 @@ export function effectText({ pool, backend, used, nodes }: BackendUsage): string
 }
 
 export interface WaitOptions {
+  /** The backend is searched only among those of this app. */
+  readonly app?: string;
   readonly wait?: boolean;
   readonly timeout: number;
 }
@@ -112,7 +115,8 @@ export async function changeBackend(
   options: WaitOptions,
 ): Promise<void> {
   const { client, format } = context;
-  const target = await findBackend(client, given);
+  const { app } = options;
+  const target = await (app === undefined ? findBackend(client, given) : findAppBackend(client, app, given));
   // A script that names the id finds it in the output.
   if (target !== given) await showAddresses(context);
   const control = new BackendControl(client);

@@ -27,9 +27,12 @@ export const drainMs = duration({ maxMs: 86_400_000, plausibleMinMs: 1_000 });
 
 const isBackend = (target: string): boolean => target.includes('/') || hasAddress(target);
 
+const backendOfAppOption = () => appOption('find the backend, by its id or address, among those of this app');
+
 export function drainCommand(): Command {
   return apiCommand('drain', 'Take a node or a backend out of service gracefully')
     .argument('<target>', 'node (n1) or backend (api/b1 or 10.0.0.11:8082)')
+    .addOption(backendOfAppOption())
     .option(
       '--propagation <time>',
       'time for upstream load balancers or DNS to react (nodes only; default: drainPropagationMs)',
@@ -46,7 +49,7 @@ export function drainCommand(): Command {
     .addOption(timeoutOption('how long --wait may take (backends only)'))
     .option('--then-stop', 'wait until the node is drained, then stop it (nodes only)')
     .action(async (target: string, options: DrainOptions, command: Command) => {
-      if (isBackend(target)) {
+      if (isBackend(target) || options.app !== undefined) {
         if (options.deadline !== undefined)
           remark(colors.yellow('--deadline is for nodes; for backends, set drainDeadlineMs of the pool'));
         if (options.thenStop) remark(colors.yellow(`--then-stop is for nodes; ${target} keeps running`));
@@ -72,7 +75,12 @@ export function drainCommand(): Command {
       const sentence = `${target} is stopping. It remains a member. After you start it again, run: ${FLOTILLA} undrain ${target}`;
       showStep(format, sentence, stop.body);
     })
-    .examples('drain n2 --wait --reason "kernel update"', 'drain n2 --then-stop', 'drain api/b1');
+    .examples(
+      'drain n2 --wait --reason "kernel update"',
+      'drain n2 --then-stop',
+      'drain api/b1',
+      'drain --app shop 10.0.0.11:8082',
+    );
 }
 
 /** Prints the drain phase and the number of remaining connections until the node is drained. */
@@ -111,10 +119,12 @@ interface DrainOptions extends WaitOptions {
 export function undrainCommand(): Command {
   return apiCommand('undrain', 'Return a node or a backend to service')
     .argument('<target>', 'node (n1) or backend (api/b1 or 10.0.0.11:8082)')
+    .addOption(backendOfAppOption())
     .option('--wait', 'wait until all nodes use the backend (backends only)')
     .addOption(timeoutOption('how long --wait may take'))
     .action(async (target: string, options: WaitOptions, command: Command) => {
-      if (isBackend(target)) return changeBackend(apiContext(command), target, 'enabled', options);
+      if (isBackend(target) || options.app !== undefined)
+        return changeBackend(apiContext(command), target, 'enabled', options);
       if (options.wait) throw new CliError(EXIT.usage, '--wait is for backends, such as api/b1');
       const { client, format } = apiContext(command);
       const result = await endDrain(client, target);
@@ -146,21 +156,19 @@ export function maintenanceCommand(): Command {
     .option('--end', 'return the backend or the app to service')
     .option('--wait', 'wait until no node has work open at the backend, or with --end, until all use it')
     .addOption(timeoutOption('how long --wait may take'))
-    .action(
-      async (target: string | undefined, options: WaitOptions & { end?: boolean; app?: string }, command: Command) => {
-        const { app, end } = options;
-        const name = app ?? target;
-        if (name === undefined || (app !== undefined && target !== undefined))
-          throw new CliError(EXIT.usage, 'name either a backend as POOL/BACKEND, or an app');
-        if (app === undefined && isBackend(name))
-          return changeBackend(apiContext(command), name, end === true ? 'enabled' : 'maintenance', options);
-        // A pool or a node can have the name of an app, and a forgotten `/b1` must not close a site.
-        if (app === undefined && !name.includes('.'))
-          throw new CliError(EXIT.usage, `name a backend as POOL/BACKEND, or an app with --app ${oneLine(name)}`);
-        if (options.wait) throw new CliError(EXIT.usage, '--wait is for backends, which are named as POOL/BACKEND');
-        return (await loadOperateApp()).setAppMaintenance(apiContext(command), name, end !== true);
-      },
-    )
+    .action(async (target: string | undefined, options: WaitOptions & { end?: boolean }, command: Command) => {
+      const { app, end } = options;
+      const name = app ?? target;
+      if (name === undefined || (app !== undefined && target !== undefined))
+        throw new CliError(EXIT.usage, 'name either a backend as POOL/BACKEND, or an app');
+      if (app === undefined && isBackend(name))
+        return changeBackend(apiContext(command), name, end === true ? 'enabled' : 'maintenance', options);
+      // A pool or a node can have the name of an app, and a forgotten `/b1` must not close a site.
+      if (app === undefined && !name.includes('.'))
+        throw new CliError(EXIT.usage, `name a backend as POOL/BACKEND, or an app with --app ${oneLine(name)}`);
+      if (options.wait) throw new CliError(EXIT.usage, '--wait is for backends, which are named as POOL/BACKEND');
+      return (await loadOperateApp()).setAppMaintenance(apiContext(command), name, end !== true);
+    })
     .examples(
       'maintenance api/b1 --wait',
       'maintenance api/b1 --end',

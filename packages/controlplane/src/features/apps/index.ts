@@ -8,6 +8,7 @@ import { whileConfigured } from '../../node/while-configured.ts';
 import { configContext } from '../configuration/index.ts';
 import { providedRivals, takenHosts } from './gate/rivals.ts';
 import { hasAppItems } from './owners/owner-of.ts';
+import { unroutedHosts } from './resources/unrouted.ts';
 import { appRoutes } from './routes.ts';
 
 export { ownerOfItem } from './owners/owner-of.ts';
@@ -43,6 +44,7 @@ export const apps: Feature = (services) => ({
   },
   clusterFindings: (state) => [
     ...takenHosts(state),
+    ...unroutedHosts(state),
     ...findingOf(providedRivals(state), {
       code: 'provider-failing',
       subject: 'apps',

@@ -5,7 +5,7 @@ import { poolsOf } from '@flotilla/shared/apps';
 import { slicer } from '../../node/slicer.ts';
 import { backendKey, DigestCache, type ReadonlyState } from '../../state-machine/index.ts';
 import { byCodeUnit } from '../../state/table.ts';
-import { backendIds } from '../configuration/state/index.ts';
+import { backendIds, type StoredRoute } from '../configuration/state/index.ts';
 import { currentDeployments } from '../deployments/index.ts';
 import { type DeploymentRow, viewOf } from '../deployments/state/index.ts';
 import { type NodePorts, urlOf } from './resources/client-ports.ts';
@@ -33,6 +33,12 @@ interface Surroundings {
   readonly deployments: readonly DeploymentRow[];
 }
 
+/** The pool of a route gets what its split leaves. */
+function poolsWithShare({ pool, split }: StoredRoute): string[] {
+  const rest = 100 - split.reduce((sum, { weight }) => sum + weight, 0);
+  return [...(pool && rest > 0 ? [pool] : []), ...split.flatMap((share) => (share.weight > 0 ? share.pool : []))];
+}
+
 function summaryOf(state: ReadonlyState, row: AppRow, { routes, node, deployments }: Surroundings): AppSummary {
   const deployment = deployments.findLast(({ pool }) => row.owns.includes(keyOf('pool', pool)));
   const version = currentVersion(row);
@@ -40,8 +46,9 @@ function summaryOf(state: ReadonlyState, row: AppRow, { routes, node, deployment
   const owned = namesIn(row.owns, 'host');
   const hosts = [...new Set([...appOf(version).hosts.filter((host) => owned.includes(host)), ...owned])];
   const pools = namesIn(row.owns, 'pool').flatMap((name) => state.pools.get(name) ?? []);
-  const keys = pools.flatMap((pool) => backendIds(state, pool).map((id) => backendKey(pool.name, id)));
   const ownRoutes = hosts.flatMap((host) => routes.get(host) ?? []).flatMap((origin) => origin.routes);
+  const busyPools = [...new Set(ownRoutes.flatMap(poolsWithShare))].flatMap((name) => state.pools.get(name) ?? []);
+  const keys = busyPools.flatMap((pool) => backendIds(state, pool).map((id) => backendKey(pool.name, id)));
   const isUp = (key: string): boolean => {
     const config = state.backends.get(key)?.config;
     return (

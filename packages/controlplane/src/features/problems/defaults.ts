@@ -79,6 +79,7 @@ export const DEFAULTS: Readonly<Record<ProblemCode, Defaults>> = {
   'backend-drained': planned('health', OTHER_BACKENDS),
   'backend-starting': planned('health', OTHER_BACKENDS),
   'change-unconfirmed': planned('guards', 'Clients are served with the new configuration until then.'),
+  'host-without-route': critical('apps', 'Its requests get 503, or go to another site.'),
   'host-taken': planned('apps', 'Visitors of that name get the other app.'),
   'upgrade-held': planned('upgrade finish', 'Clients notice nothing, but new features cannot be used.'),
 };

@@ -1,12 +1,18 @@
-/** Applies the rules in `rules.ts` to the requests of a token for apps. What they do not list is refused. */
+/**
+ * Applies the rules in `rules.ts` to the requests of a token for apps. What they do not list is refused. Then applies those in
+ * `selection.ts`, if the request selects an app.
+ */
 import { type Endpoint, FlotillaError, isObject, type TokenScope } from '@flotilla/shared';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { ApiContext } from '../../api/context.ts';
 import type { ReadParameters } from '../../api/exchange.ts';
+import { selectedApp } from '../../api/scope-gate.ts';
 import { Holdings } from '../apps/index.ts';
 import { SCOPE_LIMITS, outOfScope } from '../tokens/index.ts';
 import type { Call } from './call.ts';
+import { app as checkApp } from './checks.ts';
 import { type Rule, RULES } from './rules.ts';
+import { checkExists, selectionOf, SELECTIONS } from './selection.ts';
 
 const COMMON_PARAMETERS = ['consistency', 'wait', 'timeoutMs', 'dryRun'];
 const LISTED_DEFAULT_COUNT = 100;
@@ -14,6 +20,8 @@ const LISTED_MAX_COUNT = 1_000;
 /** YAML with comments is larger than the JSON that it becomes. */
 const BODY_MAX_BYTES = 2 * SCOPE_LIMITS.bytes;
 const QUEUED_MAX_COUNT = 64;
+
+type Listed = { readonly items: readonly unknown[] };
 
 const requestedLimits = new WeakMap<FastifyRequest, number>();
 /** Limits are checked before a write, so the writes of a token that could exceed them run one after the other. */
@@ -24,6 +32,10 @@ function ruleOf(endpoint: string): Rule {
   if (rule === undefined) throw outOfScope(`${endpoint} needs a token with a role; this one is only for its apps`);
   return rule;
 }
+
+export const canSelect = (endpoint: string): boolean => Object.hasOwn(SELECTIONS, endpoint);
+
+const selectionRule = (endpoint: string) => SELECTIONS[endpoint as Endpoint] as Pick<Rule, 'check' | 'show'>;
 
 export function admit({ headers }: FastifyRequest, endpoint: string): void {
   ruleOf(endpoint);
@@ -37,7 +49,35 @@ function callOf(api: ApiContext, request: FastifyRequest): Call {
   return { scope, own: new Holdings(api.host().state, scope), params, query, body, headers };
 }
 
+function selectedCall(api: ApiContext, request: FastifyRequest, app: string): Call {
+  const { params, query, body, headers } = request as unknown as Call;
+  return { ...selectionOf(api.host().state, app), params, query, body, headers };
+}
+
 export async function check(api: ApiContext, reply: FastifyReply, endpoint: string): Promise<void> {
+  const { request } = reply;
+  const app = selectedApp(request);
+  if (request.caller?.scope !== undefined) await checkToken(api, reply, endpoint);
+  if (app !== undefined) await select(api, request, endpoint, app);
+  const hasLimit = ruleOf(endpoint).query?.split(' ').includes('limit') === true;
+  if (!hasLimit || viewsOf(api, request, endpoint).length === 0) return;
+  // The entries of others must not use up the limit.
+  const query = request.query as Call['query'];
+  requestedLimits.set(request, Number(query['limit'] ?? LISTED_DEFAULT_COUNT));
+  query['limit'] = LISTED_MAX_COUNT;
+}
+
+async function select(api: ApiContext, request: FastifyRequest, endpoint: string, app: string): Promise<void> {
+  if (request.caller?.scope !== undefined) checkApp({ ...callOf(api, request), params: { name: app } });
+  const host = api.host();
+  // The app may just have been created through another node.
+  if (!host.state.apps.has(app) && (request.query as ReadParameters).consistency !== 'local')
+    await host.read('linearizable');
+  checkExists(host.state, app);
+  selectionRule(endpoint).check?.(selectedCall(api, request, app));
+}
+
+async function checkToken(api: ApiContext, reply: FastifyReply, endpoint: string): Promise<void> {
   const { request } = reply;
   const rule = ruleOf(endpoint);
   const { query, body, scope } = callOf(api, request);
@@ -56,10 +96,6 @@ export async function check(api: ApiContext, reply: FastifyReply, endpoint: stri
     await api.host().read('linearizable');
     rule.check?.(callOf(api, request));
   }
-  if (rule.show === 'all' || rule.query?.split(' ').includes('limit') !== true) return;
-  // The entries of others must not use up the limit.
-  requestedLimits.set(request, Number(query['limit'] ?? LISTED_DEFAULT_COUNT));
-  query['limit'] = LISTED_MAX_COUNT;
 }
 
 function ownApps({ own }: Call, list: string): string {
@@ -87,11 +123,22 @@ function takeTurn({ raw }: FastifyReply, scope: TokenScope): Promise<void> {
 }
 
 export function show(api: ApiContext, request: FastifyRequest, endpoint: string, payload: unknown): unknown {
-  const rule = ruleOf(endpoint);
-  if (rule.show === 'all') return payload;
-  const shown = rule.show(JSON.parse(String(payload)) as never, callOf(api, request)) as { items: readonly unknown[] };
+  const views = viewsOf(api, request, endpoint);
+  if (views.length === 0) return payload;
+  const shown = views.reduce((body, view) => view(body), JSON.parse(String(payload)) as Listed);
   const limit = requestedLimits.get(request);
   if (limit === undefined || shown.items.length <= limit) return JSON.stringify(shown);
-  const items = rule.isOldestFirst === true ? shown.items.slice(-limit) : shown.items.slice(0, limit);
+  const items = ruleOf(endpoint).isOldestFirst === true ? shown.items.slice(-limit) : shown.items.slice(0, limit);
   return JSON.stringify({ ...shown, items, ...('isTruncated' in shown && { isTruncated: true }) });
+}
+
+/** The view of the token comes first, so a selection can only narrow it. */
+function viewsOf(api: ApiContext, request: FastifyRequest, endpoint: string): ((body: Listed) => Listed)[] {
+  const app = selectedApp(request);
+  const bound = ({ show: view }: Pick<Rule, 'show'>, call: () => Call) =>
+    view === 'all' ? [] : [(body: Listed) => view(body as never, call()) as Listed];
+  return [
+    ...(request.caller?.scope === undefined ? [] : bound(ruleOf(endpoint), () => callOf(api, request))),
+    ...(app === undefined ? [] : bound(selectionRule(endpoint), () => selectedCall(api, request, app))),
+  ];
 }

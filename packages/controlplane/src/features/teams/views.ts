@@ -10,6 +10,7 @@ import {
   type Problem,
   type ProblemCode,
   routeId,
+  type TopologyListener,
   type Usage,
 } from '@flotilla/shared';
 import { covers, servesHttp, siteOf } from '@flotilla/shared/apps';
@@ -140,15 +141,20 @@ export function revision(body: Revision, call: Call): Revision {
   return { ...body, ...shown, diff: body.diff && diff(body.diff, call) };
 }
 
+/** Each route records its position, because an explanation refers to the complete list. */
+export function withOwnRoutes(listener: TopologyListener, own: Holdings): TopologyListener {
+  const routes = listener.routes.flatMap((route, position) => (own.hasApp(route.app) ? { position, ...route } : []));
+  return { ...listener, routes };
+}
+
 export function topology(body: ApiResponse<'GET /v1/topology'>, { own }: Call): typeof body {
   const isShared = usedByOthers(own);
   const pools = body.pools.filter(({ name }) => own.has('pool', name));
   return {
     revision: body.revision,
-    listeners: body.listeners.filter(servesHttp).map((listener) => ({
-      ...listener,
-      routes: listener.routes.filter(({ host, owner }) => owner === undefined && own.has('host', host ?? '')),
-    })),
+    listeners: body.listeners
+      .filter((listener) => servesHttp(listener) && (listener.app === undefined || own.hasApp(listener.app)))
+      .map((listener) => withOwnRoutes(listener, own)),
     pools: pools.map((pool) => ({
       ...pool,
       backends: pool.backends.map((each) => (isShared(each.address) ? { ...each, isShared: true } : each)),
@@ -188,11 +194,12 @@ export function traffic(body: ApiResponse<'GET /v1/traffic'>, { own }: Call): ty
 }
 
 /** What the subject of a problem names. A team also sees the faults of the cluster that keep its clients or changes out. */
-const SUBJECTS: Partial<Record<ProblemCode, ItemKind | 'app' | 'guard' | 'token' | 'cluster'>> = {
+const SUBJECTS: Partial<Record<ProblemCode, ItemKind | 'app' | 'listener' | 'guard' | 'token' | 'cluster'>> = {
   'site-failing': 'host',
   'clients-giving-up': 'host',
   'certificate-wrong': 'host',
   'host-taken': 'host',
+  'host-without-route': 'host',
   'login-unrestricted': 'app',
   'pool-down': 'pool',
   'pool-overloaded': 'pool',
@@ -214,11 +221,13 @@ const SUBJECTS: Partial<Record<ProblemCode, ItemKind | 'app' | 'guard' | 'token'
   'node-down': 'cluster',
   'node-not-ready': 'cluster',
   'node-overloaded': 'cluster',
-  'listener-failing': 'cluster',
+  'listener-failing': 'listener',
   'address-without-holder': 'cluster',
   'address-unreachable': 'cluster',
   'address-conflict': 'cluster',
 };
+
+const ownsListener = (own: Holdings, name: string): boolean => own.hasApp(own.state.appClaims.get(`listener/${name}`));
 
 function isOwnProblem({ code, subject }: { readonly code: string; readonly subject: string }, { own }: Call): boolean {
   const kind = Object.hasOwn(SUBJECTS, code) ? SUBJECTS[code as ProblemCode] : undefined;
@@ -226,6 +235,7 @@ function isOwnProblem({ code, subject }: { readonly code: string; readonly subje
   if (kind === 'guard') return isOwnGuard(own, own.state.guards.get(subject)) || own.hasRevision(Number(subject));
   if (kind === 'certificate') return concernsApps(own, subject);
   if (kind === 'app') return own.hasApp(/^app\/(.+)/.exec(subject)?.[1]);
+  if (kind === 'listener') return !own.state.appClaims.has(`listener/${subject}`) || ownsListener(own, subject);
   if (kind === 'token') return own.hasToken(subject);
   return own.has(kind, subject.split('/')[0] ?? '');
 }
@@ -238,7 +248,7 @@ export function problems(body: ApiResponse<'GET /v1/problems'>, call: Call): typ
 }
 
 /** The target of a change of a pool or a backend is written as `pool NAME` or `backend POOL/ID`. */
-function isOwnTarget(own: Holdings, target: string): boolean {
+export function isOwnTarget(own: Holdings, target: string): boolean {
   const [, pool, bare] = /^(?:(?:pool|backend) ([\w-]+)(?:\/[\w-]+)?|([\w-]+)\/[\w-]+)$/.exec(target) ?? [];
   return own.has('pool', pool ?? bare ?? '');
 }
@@ -247,7 +257,9 @@ export const changes = only<{ author: string; timeMs: number; target: string }>(
   ({ author, timeMs, target }, { own }) => own.hasAuthor(author, timeMs) || isOwnTarget(own, target),
 );
 
-export const journal = only<ApiResponse<'GET /v1/journal'>['items'][number]>((entry, call) => {
+export function isOwnEntry(entry: ApiResponse<'GET /v1/journal'>['items'][number], call: Call): boolean {
   if (entry.kind === 'problem') return isOwnProblem(entry, call);
   return call.own.hasAuthor(entry.author, Date.parse(entry.time)) || isOwnTarget(call.own, entry.subject);
-});
+}
+
+export const journal = only(isOwnEntry);

@@ -6,7 +6,7 @@ import { describeAction } from '@flotilla/shared/schema';
 const LISTED_MAX_COUNT = 4;
 const VALUE_MAX_CHARS = 80;
 
-export function describeRoute(route: RouteSpec): Omit<TopologyRoute, 'key' | 'owner'> {
+export function describeRoute(route: RouteSpec): Omit<TopologyRoute, 'key' | 'owner' | 'app'> {
   const { match, action, filters = [], passthrough } = route;
   const { host, sni, path: _path, pathPrefix: _pathPrefix, method, headers, ...extended } = match;
   const hosts = [host, sni, patternText(match.hostRegex)];

@@ -1,6 +1,6 @@
 /**
  * The topology: all listeners, routes, pools and backends in a short form, for the dashboard's map.
- * @dependsOn configuration, providers
+ * @dependsOn apps, configuration, providers
  */
 import { hasCurrentCopy } from '../../api/exchange.ts';
 import { routeGroup } from '../../api/route.ts';

@@ -14,14 +14,16 @@ export function poolsJson(state: ReadonlyState): Iterable<string> {
     const owner = ownerOf(state, { kind: 'pool', name });
     const backends = backendIds(state, row).flatMap((id) => state.backends.get(backendKey(name, id)) ?? []);
     const hasOtherOwners = owner === undefined && backends.length > row.backends.length;
-    return { row, owner, backends, owners: hasOtherOwners ? backendOwners(state, row) : null };
+    const app = state.appClaims.get(`pool/${name}`);
+    return { row, owner, app, backends, owners: hasOtherOwners ? backendOwners(state, row) : null };
   });
-  return arrayJson(pools, ({ row: { name, algorithm, affinity }, owner, backends, owners }) => {
+  return arrayJson(pools, ({ row: { name, algorithm, affinity }, owner, app, backends, owners }) => {
     const fields: Omit<TopologyPool, 'backends'> = {
       name,
       algorithm,
       affinity: affinity?.type ?? null,
       ...(owner && { owner }),
+      ...(app && { app }),
     };
     return objectJson(
       fields,

@@ -22,11 +22,11 @@ interface Part {
 
 /** Backends change much more often than routes, so each list is cached by itself. */
 const LISTENERS: Part = {
-  tables: ['listeners', 'providedRoutes', 'steering', 'allocations', 'owners', 'order'],
+  tables: ['listeners', 'providedRoutes', 'steering', 'allocations', 'owners', 'order', 'appClaims'],
   json: listenersJson,
 };
 const POOLS: Part = {
-  tables: ['pools', 'backends', 'discoveries', 'endpoints', 'submissions', 'owners', 'order'],
+  tables: ['pools', 'backends', 'discoveries', 'endpoints', 'submissions', 'owners', 'order', 'appClaims'],
   json: poolsJson,
 };
 

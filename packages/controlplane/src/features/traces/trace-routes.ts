@@ -88,9 +88,11 @@ export function traceRoutes(app: FastifyInstance, context: TraceContext): void {
 }
 
 function parseTerms(given: Partial<TraceTerms>): TraceTerms {
-  const { client = null, path = null, requestId = null, seconds = TRACE_DEFAULT_SECONDS, apps } = given;
+  const { client = null, requestId = null, seconds = TRACE_DEFAULT_SECONDS, apps } = given;
+  // A trace of apps without another filter covers all their paths.
+  const path = given.path ?? (apps !== undefined && client === null && requestId === null ? '/' : null);
   if (client === null && path === null && requestId === null)
-    throw new FlotillaError('BAD_REQUEST', 'specify a client, a path or a request id to trace');
+    throw new FlotillaError('BAD_REQUEST', 'specify an app, a client, a path or a request id to trace');
   if (client !== null && !isCidr(client))
     throw new FlotillaError('BAD_REQUEST', `client: "${client}" is not an IP address or network`);
   return {

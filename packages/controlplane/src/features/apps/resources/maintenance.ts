@@ -23,7 +23,7 @@ export function maintenanceFilter({ except = [], ...page }: MaintenancePage): Ma
 }
 
 /** The redirect to HTTPS stays, so that clients get the page under the URL that they will use afterwards. */
-const isUpgrade = ({ redirect }: StoredRoute): boolean =>
+export const isUpgrade = ({ redirect }: StoredRoute): boolean =>
   redirect?.scheme === 'https' && redirect.host === null && redirect.path === null;
 
 const closes = (filter: MaintenanceFilter | undefined): boolean =>

@@ -116,13 +116,20 @@ export class Holdings {
   }
 
   /** The most specific host with routes gets a request, so an app's wildcard may not be the one. */
-  hasRequest({ listener, host = '' }: Pick<AccessRecord, 'listener' | 'host'>, atMs = Infinity): boolean {
+  hasRequest(
+    request: Pick<AccessRecord, 'listener' | 'host'> & { readonly outcome?: string },
+    atMs = Infinity,
+  ): boolean {
+    const { listener, host = '', outcome } = request;
     const name = host.toLowerCase().replace(/\.?(:\d*)?$/, '');
     const routed = this.#routed.getOrInsertComputed(
       listener,
       () => new Set(this.state.listeners.get(listener)?.routes.map(siteOf)),
     );
-    const site = [name, ...widerHosts(name)].find((each) => routed.has(each));
+    // A request that has found no route belongs to the app that should have had one.
+    const isSite = (each: string): boolean =>
+      routed.has(each) || (outcome === 'no-route' && this.state.appClaims.has(`host/${each}`));
+    const site = [name, ...widerHosts(name)].find(isSite);
     return site !== undefined && this.has('host', site) && atMs >= this.#ownedSinceMs(`host/${site}`);
   }
 
