@@ -1,4 +1,5 @@
 /** Tests the Apps page, and that the pages name a backend by its address. */
+import { get } from 'node:http';
 import { TestAuthority } from '@flotilla/dataplane/testing';
 import { freePorts } from '@flotilla/shared/testing';
 import { expect, it, onTestFinished } from 'vitest';
@@ -110,6 +111,85 @@ it.runIf(hasBrowser)('starts a team with the list of its own apps', async () => 
   expect(await names().allTextContents()).toEqual(['shop']);
   await cell('shop', 'app').getByRole('link', { name: 'Failed requests' }).click();
   await page.getByText('No failed request matches the filters').waitFor();
+});
+
+const visit = (host: string, path: string) =>
+  new Promise((resolve) =>
+    get({ host: '127.0.0.1', port: dashboard.node.webPort, path, headers: { host }, agent: false }, (response) =>
+      response.resume().on('end', resolve),
+    ),
+  );
+
+it.runIf(hasBrowser)("leads a team from an app to all that app's hosts, and to nothing of its other app", async () => {
+  const site = (app: string, ...hosts: string[]) => ({
+    ...{ app, hosts, plainHttp: true, health: TEST_HEALTH, backends: [up()] },
+    routes: [
+      { match: { path: '/fail' }, respond: { status: 500 } },
+      { match: { path: '/search' }, pool: 'common' },
+    ],
+  });
+  await write('PUT', '/v1/pools/common', { health: TEST_HEALTH, backends: [up()] });
+  await apply(site('forum', 'forum.store.test'), site('other', 'a.test'), site('store', 'store.test', '*.store.test'));
+  const { token } = await write('POST', '/v1/tokens', { name: 'two', apps: ['store', 'forum'], hosts: ['*.test'] });
+  for (const host of ['a.test', 'forum.store.test', 'eu.store.test']) await visit(host, '/fail');
+  const { page, node } = dashboard;
+  await page.goto(`http://${node.api}/`);
+  await page.getByLabel('API token').fill(token);
+  await page.keyboard.press('Enter');
+  const content = page.locator('.content');
+  for (const [link, hasText] of [
+    ['Failed requests', 'eu.store.test'],
+    ['Map', '*.store.test'],
+    ['store.test', 'App'],
+    ['Events', 'store'],
+    ['Backends', up()],
+  ] as const) {
+    await page.goto(`http://${node.api}/#/apps`);
+    await page.locator('tr[data-key="store"]').getByRole('link', { name: link, exact: true }).click();
+    await content.locator('.selected-app', { hasText: 'store' }).waitFor();
+    await content.locator('table, .map-box, ol', { hasText }).first().waitFor();
+    expect(await content.innerText()).not.toMatch(/forum|a\.test|does not exist|no backends/);
+  }
+  await page.getByLabel(`Weight of store/${up()}`).fill('7');
+  await page.keyboard.press('Enter');
+  await dashboard.notification('weight 100 → 7').waitFor();
+  await dashboard.expectAccessible();
+  await page.getByRole('button', { name: 'Show all apps' }).click();
+  await page.locator('#backends tr[data-key^="forum/"] .owner', { hasText: 'App' }).waitFor();
+
+  // The node reports the position of the route among those of all apps.
+  await page.goto(`http://${node.api}/#/map?app=store&url=http://eu.store.test:${WEB_PORT}/fail`);
+  await page.locator('button.map-route.map-lit', { hasText: '*.store.test/fail' }).waitFor();
+  await write('PUT', '/v1/apps/store/maintenance', {});
+  await page.goto(`http://${node.api}/#/explain?url=http://store.test:${WEB_PORT}/`);
+  await page.getByText('The node responds with status 503').waitFor();
+  expect(await content.innerText()).not.toContain('100 %');
+});
+
+it.runIf(hasBrowser)('marks an app that has lost its route, and lists the requests that found none', async () => {
+  await apply({ app: 'lost', hosts: ['lost.test'], plainHttp: true, health: TEST_HEALTH, backends: [up()] });
+  await write('DELETE', '/v1/listeners/web/routes/lost');
+  await visit('lost.test', '/nowhere');
+  const page = await dashboard.open('apps');
+  await shows('lost', 'state', 'route missing');
+  await page.locator('#state', { hasText: 'Host lost.test of app lost has no route' }).waitFor();
+  await cell('lost', 'app').getByRole('link', { name: 'Failed requests' }).click();
+  await page.getByText('/nowhere').waitFor();
+});
+
+it.runIf(hasBrowser)('says that a rollback would delete an app, and names its backend by its address', async () => {
+  const before = await apply(redirecting('older'));
+  await apply({ app: 'newer', hosts: ['newer.test'], plainHttp: true, backends: ['localhost:1'] });
+  const page = await dashboard.open(`config?back=${before}`);
+  const preview = page.getByRole('dialog');
+  await preview.getByText('Backends removed').waitFor();
+  expect(await preview.innerText()).toContain('newer/localhost:1');
+  expect(await preview.innerText()).not.toContain('localhost-1');
+  await dashboard.press('Cancel');
+
+  await page.locator('.cm-content').press('Control+a');
+  await page.keyboard.insertText('{ app: wiki, hosts: [wiki.test] }');
+  await page.locator('#config-problems', { hasText: /1 problem.*flotilla apply FILE/ }).waitFor();
 });
 
 it.runIf(hasBrowser)('shows many apps in pages, and finds one by its host', async () => {

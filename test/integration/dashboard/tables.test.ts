@@ -169,7 +169,7 @@ describe.runIf(hasBrowser)('tables', () => {
     expect(page.url()).toContain('sort=-weight&q=127.0.0.1');
   });
 
-  it('ignores an empty or invalid weight, and warns before the last backend of a pool gets weight 0', async () => {
+  it('reports an empty or invalid weight, and warns before the last backend of a pool gets weight 0', async () => {
     const page = await dashboard.open('backends?pool=slow', 'operator');
     const field = page.getByLabel('Weight of slow/s1');
     const before = await field.inputValue();
@@ -177,6 +177,7 @@ describe.runIf(hasBrowser)('tables', () => {
       await field.fill(text);
       await field.press('Enter');
       await field.blur();
+      await dashboard.notification('Enter an integer from 0 to 1000').getByRole('button').click();
       await waitFor('the previous weight', async () => (await field.inputValue()) === before);
     }
     await field.fill('0');

@@ -7,6 +7,7 @@ import { readSchema } from '../api/schema.ts';
 import { abbreviated, figure, percent } from '../ui/format.ts';
 import { Sign } from '../ui/labels.tsx';
 import { LoadState } from '../ui/page.tsx';
+import { type Namer, namerOf, withBackendLabels } from './backend-labels.ts';
 import { describeCertificate } from './describe-certificate.ts';
 import type { Field, Value } from './fields.ts';
 import { type Line, linesOf } from './lines.ts';
@@ -17,9 +18,11 @@ const WARNINGS_FIRST_COUNT = 5;
 const VALUE_MAX_CHARS = 400;
 const SIGNS = { added: '+', removed: '−', changed: '~', moved: '↕' } as const;
 
-/** Returns the warnings of a dry run, after its effects on apps. */
+/** Returns the warnings of a dry run, after its effects on apps. Those that need a decision come first. */
 export const warningsOf = ({ warnings, affectedApps = [] }: DryRunResponse): DryRunResponse['warnings'] => [
-  ...affectedApps.map(({ name, effects }) => ({ path: `app ${name}`, message: effects.join('; ') })),
+  ...affectedApps
+    .toSorted((a, b) => Number(b.needsDecision) - Number(a.needsDecision))
+    .map(({ name, effects }) => ({ path: `app ${name}`, message: effects.join('; ') })),
   ...warnings,
 ];
 
@@ -107,13 +110,13 @@ function lineItem({ kind, path, before, after, fields = [], note = '' }: Line) {
   );
 }
 
-function impactLines(impact: ConfigImpact): string[] {
+function impactLines(impact: ConfigImpact, name: Namer): string[] {
   const lists = [
     [impact.listenersOpened, 'Listeners opened'],
     [impact.listenersClosed, 'Listeners closed, including their connections'],
     [impact.listenersRebound, 'Listeners rebound'],
-    [impact.backendsAdded, 'Backends added'],
-    [impact.backendsRemoved, 'Backends removed (open requests will finish)'],
+    [impact.backendsAdded.map(name), 'Backends added'],
+    [impact.backendsRemoved.map(name), 'Backends removed (open requests will finish)'],
   ] as const;
   return [
     ...lists.filter(([names]) => names.length > 0).map(([names, label]) => `${label}: ${abbreviated(names)}.`),
@@ -131,13 +134,17 @@ const warningItem = ({ path, message }: DryRunResponse['warnings'][number]) => (
 export function DiffView({ diff, warnings = [] }: { diff: ConfigDiff; warnings?: DryRunResponse['warnings'] }) {
   const { data, error } = usePoll('GET /v1/config/schema', { everyMs: Infinity });
   const schema = useMemo(() => readSchema(data ?? {}), [data]);
-  const lines = useMemo(() => linesOf(diff.changes, schema), [diff, schema]);
+  const name = useMemo(() => namerOf(diff.changes), [diff]);
+  const lines = useMemo(
+    () => linesOf(diff.changes, schema).map((line) => withBackendLabels(line, name)),
+    [diff, schema],
+  );
   // If the schema cannot be loaded, the diff includes default values.
   if (data === undefined && error === null) return <LoadState data={data} error={error} />;
   return (
     <div class="diff">
       <GrowingList name="warnings" items={warnings} firstCount={WARNINGS_FIRST_COUNT} render={warningItem} />
-      {impactLines(diff.impact).map((line) => (
+      {impactLines(diff.impact, name).map((line) => (
         <p>{line}</p>
       ))}
       <GrowingList name="changes" items={lines} firstCount={LINES_STEP_COUNT} render={lineItem} />

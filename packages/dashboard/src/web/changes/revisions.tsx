@@ -3,6 +3,7 @@ import type { RevisionSummary } from '@flotilla/shared/api';
 import { useEffect, useState } from 'preact/hooks';
 import { LOCAL, request } from '../api/client.ts';
 import { usePoll } from '../api/poll.ts';
+import { withBackendNames } from '../cluster/backend-names.ts';
 import { useRole } from '../cluster/state.ts';
 import { pageName, parameter, setParameters } from '../shell/location.ts';
 import { confirm, Dialog } from '../ui/dialog.tsx';
@@ -52,7 +53,7 @@ function RevisionDialog({ row, onClose }: { row: RevisionSummary; onClose: () =>
   return (
     <Dialog title={`Revision ${revision}`} onClose={onClose}>
       <p>
-        <bdi>{summary}</bdi>{' '}
+        <bdi>{withBackendNames(summary)}</bdi>{' '}
         <small>
           <bdi>{author}</bdi>, <Time ms={at} />
         </small>
@@ -85,7 +86,7 @@ export function Revisions() {
     <li key={row.revision} class="row" data-key={row.revision}>
       <Time ms={row.at} />
       <span class="revisions-text grow">
-        <bdi>{row.summary}</bdi>{' '}
+        <bdi>{withBackendNames(row.summary)}</bdi>{' '}
         <small>
           <bdi>{row.author}</bdi>, revision {row.revision}
         </small>

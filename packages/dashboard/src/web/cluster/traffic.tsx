@@ -8,8 +8,13 @@ import { amountColumn } from '../ui/amounts.tsx';
 import { figure, latency, percent } from '../ui/format.ts';
 import type { Column } from '../ui/table.tsx';
 import { backendKey } from './health.ts';
+import { withAppOwners } from './owners.ts';
+import { selectedApp } from './selected-app.tsx';
 
-export const useTopology = (): Polled<Topology> => usePoll('GET /v1/topology', { query: LOCAL });
+export function useTopology(enabled = true): Polled<Topology> {
+  const { data, error } = usePoll('GET /v1/topology', { query: { ...LOCAL, ...selectedApp() }, enabled });
+  return { data: useMemo(() => data && withAppOwners(data), [data]), error };
+}
 
 /** Only routes have `filtered`. */
 export type PartUsage = Usage & { readonly filtered?: number };
@@ -25,7 +30,7 @@ export interface TrafficIndex extends Polled<CurrentTraffic> {
 const IDLE: Usage = { requests: 0, errors: 0, p50Ms: null, p99Ms: null, queued: 0 };
 
 export function useTraffic(): TrafficIndex {
-  const { data, error } = usePoll('GET /v1/traffic');
+  const { data, error } = usePoll('GET /v1/traffic', { query: selectedApp() });
   return useMemo(() => {
     const index = <T extends Usage>(items: readonly T[] | undefined, keyOf: (item: T) => string) => {
       const byKey = new Map(items?.map((item) => [keyOf(item), item]));
@@ -46,7 +51,7 @@ export function useTraffic(): TrafficIndex {
 
 /** Returns the avoided and overloaded backends by their keys. The result keeps its identity while their reasons stay. */
 export function useConditions(): ReadonlyMap<string, ClusterCondition> {
-  const { data } = usePoll('GET /v1/traffic');
+  const { data } = usePoll('GET /v1/traffic', { query: selectedApp() });
   const entries = (data?.backends ?? []).flatMap(({ pool, backend, condition }) =>
     condition === undefined ? [] : [[backendKey(pool, backend), condition] as const],
   );
@@ -70,7 +75,7 @@ export function usageColumns<Row>(
     );
     if (failuresOf === null) return errors;
     return (
-      <a class="bad" href={href('failures', failuresOf(row))} title="Show the failed requests">
+      <a class="bad" href={href('failures', { ...selectedApp(), ...failuresOf(row) })} title="Show the failed requests">
         {errors}
       </a>
     );

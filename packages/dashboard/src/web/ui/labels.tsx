@@ -29,14 +29,19 @@ export function Time({ ms }: { ms: number }) {
   );
 }
 
-const PROVIDER_NAMES: Readonly<Record<string, string>> = { kubernetes: 'Kubernetes', docker: 'Docker', dns: 'DNS' };
+const OWNER_NAMES: Readonly<Record<string, string>> = {
+  app: 'App',
+  kubernetes: 'Kubernetes',
+  docker: 'Docker',
+  dns: 'DNS',
+};
 
-/** Names the source of a resource. Resources without a provider are part of the configuration file. */
+/** Names the source of a resource. What has no other owner belongs to the cluster. */
 export const ownerName = (owner: ResourceOwner | undefined): string =>
-  owner === undefined ? 'File' : (PROVIDER_NAMES[owner.provider] ?? owner.provider);
+  owner === undefined ? 'Cluster' : (OWNER_NAMES[owner.provider] ?? owner.provider);
 
 export const Owner = ({ owner }: { owner: ResourceOwner | undefined }) => (
-  <span class="tag owner" title={owner?.object ?? 'Part of the configuration'}>
+  <span class="tag owner" title={owner?.object ?? 'Part of the cluster file'}>
     {ownerName(owner)}
   </span>
 );

@@ -7,13 +7,14 @@ import { severityRank } from '../../cluster/health.ts';
 import { nextPage } from '../../cluster/next-step.ts';
 import { useCluster, useRole } from '../../cluster/state.ts';
 import { SEVERITY_TONES } from '../../cluster/summary.ts';
+import { useConditions } from '../../cluster/traffic.tsx';
 import { href, parameter } from '../../shell/location.ts';
 import { count, figure } from '../../ui/format.ts';
 import { Badge, Sign, Time } from '../../ui/labels.tsx';
 import { Empty, LoadState, matcher, Notice, PageHeader, SearchField } from '../../ui/page.tsx';
 import { type Column, Table } from '../../ui/table.tsx';
 import { Day, HostName, StateBadge } from '../certificates/cells.tsx';
-import { type AppRow, appRows, httpsHosts } from './rows.ts';
+import { type AppRow, appRows, avoidedCounts, httpsHosts } from './rows.ts';
 
 const SHOWN_HOSTS_COUNT = 3;
 const SHOWN_PROBLEMS_COUNT = 2;
@@ -22,28 +23,24 @@ const UNKNOWN = <span class="quiet">Unknown</span>;
 const More = ({ total, shown }: { total: number; shown: number }) =>
   total > shown ? <small>and {figure(total - shown)} more</small> : null;
 
-function Name({ name, hosts, pools }: AppRow) {
+function Name({ name }: AppRow) {
   const isOperator = useRole('operator');
-  const { apps } = useCluster();
-  const host = hosts[0]?.host;
   return (
     <>
       <strong>{name}</strong>
       <small class="apps-line">
-        <a href={href('map', { q: host })}>Map</a>{' '}
-        {(isOperator || apps !== undefined) && (
-          <a href={href('failures', pools.length === 1 ? { pool: pools[0] } : { host })}>Failed requests</a>
-        )}
+        <a href={href('map', { app: name })}>Map</a> <a href={href('events', { app: name })}>Events</a>{' '}
+        {isOperator && <a href={href('failures', { app: name })}>Failed requests</a>}
       </small>
     </>
   );
 }
 
-const Hosts = ({ hosts }: AppRow) => (
+const Hosts = ({ name, hosts }: AppRow) => (
   <>
     {hosts.slice(0, SHOWN_HOSTS_COUNT).map(({ host }) => (
       <div key={host} class="apps-line">
-        <a href={href('routes', { q: host })}>
+        <a href={href('routes', { app: name })}>
           <HostName name={host} />
         </a>
       </div>
@@ -52,14 +49,14 @@ const Hosts = ({ hosts }: AppRow) => (
   </>
 );
 
-const AppState = ({ state, pools }: AppRow) => (
+const AppState = ({ name, state, pools, routedPools }: AppRow) => (
   <>
     <Badge tone={state.tone}>{state.word}</Badge>
-    {pools.map((pool) => (
-      <small key={pool} class="apps-line">
-        <a href={href('backends', { pool })}>{pools.length === 1 ? 'Backends' : pool}</a>
+    {pools.length + routedPools.length > 0 && (
+      <small class="apps-line">
+        <a href={href('backends', { app: name })}>Backends</a>
       </small>
-    ))}
+    )}
   </>
 );
 
@@ -135,10 +132,12 @@ export function AppsPage() {
   const apps = usePoll('GET /v1/apps', { query: LOCAL });
   const certificates = usePoll('GET /v1/certificate-status', { query: LOCAL });
   const { data: problems, error } = usePoll('GET /v1/problems');
+  const conditions = useConditions();
+  const avoided = avoidedCounts(useCluster().health, conditions);
   const search = parameter('q');
   const all = useMemo(
-    () => appRows(apps.data?.items ?? [], certificates.data?.items ?? [], problems?.items ?? []),
-    [apps.data, certificates.data, problems],
+    () => appRows(apps.data?.items ?? [], certificates.data?.items ?? [], problems?.items ?? [], avoided),
+    [apps.data, certificates.data, problems, [...avoided].join()],
   );
   const matches = matcher(search);
   const rows = all.filter(({ name, hosts }) => matches([name, ...hosts.map(({ host }) => host)].join(' ')));

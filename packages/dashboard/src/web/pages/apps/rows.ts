@@ -1,7 +1,7 @@
 /** Joins each app with its certificates and its problems. */
-import type { AppSummary, CertificateStatus } from '@flotilla/shared/api';
+import type { AppSummary, BackendHealth, CertificateStatus, ClusterCondition } from '@flotilla/shared/api';
 import type { Problem } from '@flotilla/shared/problems';
-import type { State } from '../../cluster/health.ts';
+import { backendKey, backendState, type State } from '../../cluster/health.ts';
 import { poolOf } from '../../cluster/next-step.ts';
 import { figure } from '../../ui/format.ts';
 import { problemsFirst } from '../backends/rows.ts';
@@ -16,7 +16,7 @@ export interface AppRow extends AppSummary {
   readonly problems: readonly Problem[];
 }
 
-const HOST_CODES = ['site-failing', 'clients-giving-up', 'host-taken', 'certificate-wrong'];
+const HOST_CODES = ['site-failing', 'clients-giving-up', 'host-taken', 'host-without-route', 'certificate-wrong'];
 
 /** The code determines what the subject is, because a pool can have the name of a node or of a certificate. */
 function concerns(problem: Problem, app: AppSummary, certificates: readonly string[]): boolean {
@@ -28,15 +28,36 @@ function concerns(problem: Problem, app: AppSummary, certificates: readonly stri
   return [...app.pools, ...app.routedPools].includes(poolOf(problem) ?? '');
 }
 
-function stateOf(app: AppSummary, problems: readonly Problem[]): State {
-  const { isInMaintenance, pools, routedPools } = app;
-  const { up, total } = app.backends;
+/** Counts, by pool, the backends that pass their checks but are avoided. Each node decides that alone, so the list of apps lacks it. */
+export function avoidedCounts(
+  health: readonly BackendHealth[],
+  conditions: ReadonlyMap<string, ClusterCondition>,
+): Map<string, number> {
+  const avoided = health.filter((item) => {
+    const condition = conditions.get(backendKey(item.pool, item.backend));
+    return condition?.state === 'avoided' && ['up', 'unknown'].includes(backendState(item).word);
+  });
+  return new Map(
+    Map.groupBy(avoided, ({ pool }) => pool)
+      .entries()
+      .map(([pool, { length }]) => [pool, length]),
+  );
+}
+
+function stateOf(app: AppSummary, problems: readonly Problem[], avoided: ReadonlyMap<string, number>): State {
+  const { isInMaintenance, routedPools } = app;
+  const { total } = app.backends;
+  const up = Math.max(
+    0,
+    routedPools.reduce((left, pool) => left - (avoided.get(pool) ?? 0), app.backends.up),
+  );
+  const isUnrouted = ({ code }: Problem): boolean => code === 'host-without-route';
+  if (problems.some(isUnrouted) || app.hosts.some(({ url }) => url === null))
+    return { tone: 'bad', word: 'route missing' };
   if (isInMaintenance) return { tone: 'quiet', word: 'maintenance' };
   // Backends can pass their checks while requests fail.
   if (problems.some(({ code }) => code === 'site-failing')) return { tone: 'bad', word: 'clients fail' };
-  // The counts cover only the app's own pools.
-  if (up === total && routedPools.some((pool) => !pools.includes(pool))) return { tone: 'quiet', word: 'shared pool' };
-  if (total === 0) return { tone: pools.length === 0 ? 'quiet' : 'bad', word: 'no backends' };
+  if (total === 0) return { tone: routedPools.length === 0 ? 'quiet' : 'bad', word: 'no backends' };
   return { tone: up === 0 ? 'bad' : up < total ? 'warn' : 'good', word: `${figure(up)} of ${figure(total)} up` };
 }
 
@@ -48,6 +69,7 @@ export function appRows(
   apps: readonly AppSummary[],
   certificates: readonly CertificateStatus[],
   allProblems: readonly Problem[],
+  avoided: ReadonlyMap<string, number>,
 ): AppRow[] {
   const used = rowsOf(certificates, Date.now()).filter(({ certificate }) => certificate.usedBy.length > 0);
   const byName = new Map(used.map((row) => [row.certificate.name, row]));
@@ -60,7 +82,7 @@ export function appRows(
     const names = [...app.certificates, ...serving.map(({ certificate }) => certificate.name)];
     const [certificate] = names.flatMap((name) => byName.get(name) ?? []).sort((a, b) => a.rank - b.rank);
     const problems = allProblems.filter((problem) => concerns(problem, app, names));
-    return { ...app, state: stateOf(app, problems), certificate, problems };
+    return { ...app, state: stateOf(app, problems, avoided), certificate, problems };
   });
   return problemsFirst(rows, ({ problems }) => problems.length > 0);
 }

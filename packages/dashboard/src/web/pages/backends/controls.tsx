@@ -1,5 +1,6 @@
 /** The fields that change the weight and the state of a backend. Polling never overwrites what the user has entered. */
 import { useEffect, useRef, useState } from 'preact/hooks';
+import { showError } from '../../ui/notifications.tsx';
 import { setState, setWeight } from './changes.tsx';
 import type { BackendRow, PoolRow } from './rows.ts';
 
@@ -39,8 +40,9 @@ export function WeightField({ row, pool }: Props) {
   const field = useRef<HTMLInputElement>(null);
   const finish = () => {
     setDraft(null);
-    // An empty field is not a weight of 0.
-    if (draft !== null && draft !== '' && field.current?.validity.valid === true) void submit(Number(draft));
+    if (draft === null) return;
+    if (field.current?.validity.valid === true) return void submit(Number(draft));
+    showError(new Error(`The weight of ${row.fullName} was not changed. Enter an integer from 0 to ${WEIGHT_MAX}`));
   };
   const onKeyDown = (event: KeyboardEvent) => {
     if (event.key === 'Escape') setDraft(null);
@@ -59,6 +61,7 @@ export function WeightField({ row, pool }: Props) {
     <input
       ref={field}
       type="number"
+      required
       min={0}
       max={WEIGHT_MAX}
       aria-label={`Weight of ${row.fullName}`}

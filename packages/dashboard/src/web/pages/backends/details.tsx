@@ -3,6 +3,7 @@ import type { BackendHealth } from '@flotilla/shared/api';
 import { LOCAL } from '../../api/client.ts';
 import { usePoll } from '../../api/poll.ts';
 import { backendState, CONDITION_EFFECTS } from '../../cluster/health.ts';
+import { isProvider } from '../../cluster/owners.ts';
 import { useRole } from '../../cluster/state.ts';
 import { href, setParameters } from '../../shell/location.ts';
 import { Dialog } from '../../ui/dialog.tsx';
@@ -77,7 +78,7 @@ function Facts({ row: { address, weight, owner, health } }: { row: BackendRow })
       <dt>Owner</dt>
       <dd>
         <Owner owner={owner} /> <bdi>{owner?.object}</bdi>
-        {owner !== undefined && (
+        {isProvider(owner) && (
           <div class="quiet">Changes to its weight and state are not part of the configuration and its revisions.</div>
         )}
       </dd>

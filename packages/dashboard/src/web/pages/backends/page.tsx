@@ -1,6 +1,7 @@
 /** The Backends page: one table with the backends of all pools, and one with the pools. */
 import type { Topology } from '@flotilla/shared/api';
 import { useMemo } from 'preact/hooks';
+import { SelectedApp } from '../../cluster/selected-app.tsx';
 import { useCluster, useRole } from '../../cluster/state.ts';
 import { useConditions, useTopology, useTraffic } from '../../cluster/traffic.tsx';
 import { href, parameter } from '../../shell/location.ts';
@@ -96,6 +97,7 @@ export function BackendsPage() {
   return (
     <>
       <PageHeader title="Backends">
+        <SelectedApp />
         <SearchField label="Name, address, pool or owner" />
         <Filter name="pool" label="Pool" all="All pools" choices={names} />
         <Filter name="show" label="Show" all="Any health" choices={SELECTIONS} />

@@ -107,7 +107,7 @@ export function Details({ row: { certificate, state }, onClose }: { row: Row; on
       </a>
     ),
     Account: typeof acme?.account === 'string' && <bdi>{acme.account}</bdi>,
-    Source: [ownerName(owner), owner !== undefined && <bdi>: {owner.object}</bdi>],
+    Source: owner === undefined ? 'Configuration' : [ownerName(owner), <bdi>: {owner.object}</bdi>],
     'Used by': <Users users={usedBy} most={USERS_MAX_COUNT} />,
   };
   return (

@@ -8,6 +8,13 @@ import { conflictProblems, type Problem, rejectedSyntax, spanOfPath, syntaxProbl
 /** Parsing a longer text after each pause in typing would freeze the page. */
 const SYNTAX_MAX_CHARS = 2_000_000;
 
+/** Replaces the errors for all the fields that only an app has. */
+const APP_FILE = {
+  path: 'app',
+  message:
+    'belongs in the file of an app, but this editor changes the whole cluster. Apply that file with: flotilla apply FILE',
+};
+
 export type CheckState =
   /** There is nothing to check. */
   | { readonly kind: 'unedited' }
@@ -28,6 +35,7 @@ const located = (text: string, details: DryRunResponse['warnings'], severity: Pr
 
 function rejection(text: string, error: unknown): Outcome {
   const { code, status = 0, details = [], message = '' } = error instanceof ApiError ? error : {};
+  if (details.some(({ path }) => path === 'app')) return [{ kind: 'invalid' }, located(text, [APP_FILE], 'error')];
   if (details.length > 0 && status < 500) return [{ kind: 'invalid' }, located(text, details, 'error')];
   if (code === 'BAD_REQUEST') return [{ kind: 'invalid' }, [rejectedSyntax(text, message)]];
   return [

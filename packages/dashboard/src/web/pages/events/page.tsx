@@ -4,6 +4,7 @@ import { useMemo } from 'preact/hooks';
 import { LOCAL } from '../../api/client.ts';
 import { usePoll } from '../../api/poll.ts';
 import { withBackendNames } from '../../cluster/backend-names.ts';
+import { SelectedApp, selectedApp } from '../../cluster/selected-app.tsx';
 import { href, parameter, setParameters } from '../../shell/location.ts';
 import { count, figure } from '../../ui/format.ts';
 import { Empty, LoadState, matcher, PageHeader, SearchField } from '../../ui/page.tsx';
@@ -39,11 +40,11 @@ export function EventsPage() {
   const search = parameter('q');
   const hasOnlyProblems = group?.value === 'problems';
   const log = usePoll('GET /v1/events', {
-    query: { ...LOCAL, limit: EVENTS_MAX_COUNT, kind: group?.kinds },
+    query: { ...LOCAL, ...selectedApp(), limit: EVENTS_MAX_COUNT, kind: group?.kinds },
     enabled: !hasOnlyProblems,
   });
   const journal = usePoll('GET /v1/journal', {
-    query: { limit: EVENTS_MAX_COUNT },
+    query: { ...selectedApp(), limit: EVENTS_MAX_COUNT },
     everyMs: JOURNAL_EVERY_MS,
     enabled: group === undefined || hasOnlyProblems,
   });
@@ -63,6 +64,7 @@ export function EventsPage() {
   return (
     <>
       <PageHeader title="Events">
+        <SelectedApp />
         <SearchField label="Search events" />
         <Filter name="show" label="Filter events" all="Everything" choices={GROUPS} />
         <span class="quiet num">{events !== undefined && count(events.length, 'event')}</span>

@@ -15,7 +15,7 @@ function conditionsSentence(match: Explanation['match']): string {
   return conditions.length === 0 ? 'It matches all requests.' : `Conditions: ${conditions.join(', ')}.`;
 }
 
-export function outcomeOf({ route, refusal, match, pools, block }: Explanation): {
+export function outcomeOf({ route, refusal, match, pools, block, action }: Explanation): {
   tone: Tone;
   headline: string;
   detail: string;
@@ -31,7 +31,8 @@ export function outcomeOf({ route, refusal, match, pools, block }: Explanation):
     return { tone: 'bad', headline: 'No route matches.', detail: `The client gets an error (${refusal}).` };
   const isUnserved = ({ splitRatio, choice, deterministic }: PoolExplanation) =>
     splitRatio > 0 && choice === null && deterministic;
-  const tone = pools.some(isUnserved) ? 'warn' : 'good';
+  const isRefused = action !== null && 'status' in action && Number(action.status) >= 400;
+  const tone = isRefused || pools.some(isUnserved) ? 'warn' : 'good';
   return { tone, headline: `Route ${figure(route + 1)} matches.`, detail: conditionsSentence(match) };
 }
 

@@ -56,7 +56,8 @@ export function useExplanation(query: ExplainQuery | null, topology: Topology): 
         if (!isCurrent) return;
         // The position of the route refers to a newer topology, whose arrival starts this effect again.
         if (explanation.revision > topology.revision) return refreshAll();
-        const route = topology.listeners.find(({ name }) => name === query.listener)?.routes[explanation.route];
+        const routes = topology.listeners.find(({ name }) => name === query.listener)?.routes;
+        const route = routes?.find(({ position }, at) => (position ?? at) === explanation.route);
         setResult({ key, explained: { query, explanation, route }, error: null });
         if (explanation.revision < topology.revision) timer = setTimeout(enqueue, RETRY_MS);
       } catch (error) {

@@ -2,6 +2,8 @@
 import type { ApiResponse } from '@flotilla/shared/api';
 import { useMemo, useRef, useState } from 'preact/hooks';
 import { usePoll } from '../../api/poll.ts';
+import { SelectedApp } from '../../cluster/selected-app.tsx';
+import { useTopology } from '../../cluster/traffic.tsx';
 import { parameter, setParameters } from '../../shell/location.ts';
 import { Dialog } from '../../ui/dialog.tsx';
 import { count, figure } from '../../ui/format.ts';
@@ -11,7 +13,7 @@ import { Details } from './details.tsx';
 import { useHeld } from './held.ts';
 import { List, type Row, rowsOf } from './list.tsx';
 import { NotFound } from './not-found.tsx';
-import { FILTERS, searchOf, TIME_FILTERS } from './query.ts';
+import { FILTERS, isAddress, searchOf, TIME_FILTERS } from './query.ts';
 
 const SHOWN_COUNT = 100;
 /** The most that the API returns. */
@@ -127,7 +129,8 @@ function LiveControls({ isPaused, isStale, waiting, onPause, onShow }: LiveProps
 }
 
 export function FailuresPage() {
-  const { query, isStatusInvalid } = searchOf(parameter);
+  const pools = useTopology(isAddress(parameter('backend'))).data?.pools;
+  const { query, isStatusInvalid } = searchOf(parameter, pools);
   const [limit, setLimit] = useState(SHOWN_COUNT);
   const [isPaused, setPaused] = useState(false);
   const [opened, setOpened] = useState<Row | null>(null);
@@ -160,6 +163,7 @@ export function FailuresPage() {
   return (
     <div class="failures">
       <PageHeader title="Failed requests">
+        <SelectedApp />
         <SearchField label="Request ID or trace ID" name="requestId" />
         <LiveControls
           isPaused={isPaused}

@@ -22,6 +22,18 @@ it.each([
   expect(requestIdOf(pasted)).toBe(id);
 });
 
+it('finds a backend by its address, also if it has an ID of its own', () => {
+  const pool = (name: string, id: string, address: string) => ({
+    name,
+    backends: [{ id, address, weight: 100, state: 'enabled' as const }],
+  });
+  const pools = [pool('api', 'b1', 'one:80'), pool('shop', 'b1', 'two:80'), pool('blog', 'main', 'two:80')];
+  const query = (parameters: Record<string, string>) => searchOf((name) => parameters[name] ?? '', pools).query;
+  expect(query({ backend: 'ONE:80' })).toEqual({ pool: 'api', backend: 'b1' });
+  expect(query({ backend: 'two:80', pool: 'blog' })).toEqual({ pool: 'blog', backend: 'main' });
+  expect(query({ backend: 'gone:80' })).toEqual({ backend: 'gone-80' });
+});
+
 it.each([
   [{ pool: ' api ', host: ' ', status: '502' }, { pool: 'api', status: '502' }, false],
   [{ pool: 'api', status: '50' }, { pool: 'api' }, true],

@@ -1,4 +1,5 @@
 /** Turns what the user has typed or pasted into a query for `GET /v1/failures`. */
+import type { TopologyPool } from '@flotilla/shared/api';
 import { generatedId } from '../../cluster/backend-names.ts';
 
 export const FILTERS = [
@@ -42,17 +43,35 @@ export interface Search {
   readonly isStatusInvalid: boolean;
 }
 
+type Pools = readonly Pick<TopologyPool, 'name' | 'backends'>[];
+
+/** No ID has a colon. */
+export const isAddress = (backend: string): boolean => backend.includes(':');
+
+/** The list shows addresses, but the API compares IDs. Failures outlive their backend, which may have had a generated ID. */
+function backendAt(address: string, pools: Pools): { readonly backend: string; readonly pool?: string } {
+  const found = pools.flatMap(({ name: pool, backends }) =>
+    backends.flatMap((each) =>
+      each.address.toLowerCase() === address.toLowerCase() ? { pool, backend: each.id } : [],
+    ),
+  );
+  const [first] = found;
+  // Another pool can have the same ID for another server.
+  return first !== undefined && found.length === 1 ? first : { backend: first?.backend ?? generatedId(address) };
+}
+
 /** `read` returns a parameter of the page. */
-export function searchOf(read: (name: string) => string): Search {
+export function searchOf(read: (name: string) => string, pools: Pools = []): Search {
   const status = read('status').trim();
   const isStatusInvalid = status !== '' && !/^[5-9]\d\d$/.test(status);
   const backend = read('backend').trim();
+  const searched = pools.filter(({ name }) => ['', name].includes(read('pool').trim()));
   const values = {
+    app: read('app'),
     ...Object.fromEntries(FILTERS.map(({ name }) => [name, read(name).trim()])),
     ...Object.fromEntries(TIME_FILTERS.map(({ name }) => [name, isoTimeOf(read(name))])),
     ...(isStatusInvalid && { status: '' }),
-    // The list shows addresses, but the API compares IDs.
-    ...(backend.includes(':') && { backend: generatedId(backend) }),
+    ...(isAddress(backend) && backendAt(backend, searched)),
     requestId: requestIdOf(read('requestId')),
   };
   const given = Object.entries(values).filter(([, value]) => value !== '');

@@ -3,6 +3,7 @@ import type { CurrentTraffic, Usage } from '@flotilla/shared/api';
 import { cacheSummary } from '@flotilla/shared/cache';
 import type { ComponentChildren } from 'preact';
 import { backendKey } from '../../cluster/health.ts';
+import { selectedApp } from '../../cluster/selected-app.tsx';
 import { type ClusterState, hasRole, useCluster } from '../../cluster/state.ts';
 import { href, parameter, setParameters } from '../../shell/location.ts';
 import { abbreviated, count, figure, latency, percent, rate } from '../../ui/format.ts';
@@ -54,7 +55,8 @@ const titles = (parts: readonly Part[]): string =>
 
 function contentOf({ subject, title, inputs, outputs }: Part, context: Context): Content {
   const { status, members, health, role } = context.cluster;
-  const failures = (parameters: Record<string, string>) => hasRole(role, 'operator') && href('failures', parameters);
+  const failures = (parameters: Record<string, string>) =>
+    hasRole(role, 'operator') && href('failures', { ...selectedApp(), ...parameters });
   switch (subject.kind) {
     case 'address': {
       const { virtual, dnsNames } = subject;

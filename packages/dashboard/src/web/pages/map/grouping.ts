@@ -1,4 +1,5 @@
 /** Groups the routes of a listener by host, domain or owner. */
+import { ownerKind } from '../../cluster/owners.ts';
 import type { Part } from './graph.ts';
 import type { Item } from './ranking.ts';
 
@@ -22,7 +23,7 @@ const domainOf: Level = (route) => {
   return host.startsWith('~') ? 'Host patterns' : (DOMAIN.exec(host)?.[0] ?? host);
 };
 
-const providerOf: Level = ({ owner }) => (owner?.provider ?? 'file').replace(/^./, (letter) => letter.toUpperCase());
+const providerOf: Level = ({ owner }) => ownerKind(owner).replace(/^./, (letter) => letter.toUpperCase());
 
 export const GROUPINGS = {
   none: [],

@@ -206,7 +206,7 @@ describe('a small map', () => {
   it.each([
     ['host', ['www.example.com/old*', 'shop.example.com/cart*', 'api.example.com', 'docs.example.co.uk/docs*']],
     ['domain', ['example.com', 'docs.example.co.uk/docs*']],
-    ['owner', ['File', 'shop.example.com/cart*']],
+    ['owner', ['Cluster', 'shop.example.com/cart*']],
   ] as const)('groups routes by %s', (grouping, expected) => {
     expect(titles(modelOf(small, { grouping }), 'route')).toEqual([...expected, '/admin*']);
   });

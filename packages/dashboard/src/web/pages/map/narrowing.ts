@@ -8,7 +8,7 @@ const WORDS_MAX_COUNT = 30;
 const textsByGraph = new WeakMap<Graph, readonly string[]>();
 
 function searchText({ subject, title, note, owner }: Part): string {
-  const source = owner === undefined ? 'file' : `${owner.provider} ${owner.object}`;
+  const source = owner === undefined ? 'cluster' : `${owner.provider} ${owner.object}`;
   switch (subject.kind) {
     case 'address':
       return `${title} ${subject.dnsNames.join(' ')} ${subject.virtual?.name ?? ''}`;

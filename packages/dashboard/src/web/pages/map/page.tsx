@@ -3,6 +3,7 @@ import type { Topology } from '@flotilla/shared/api';
 import { useMemo, useRef } from 'preact/hooks';
 import { LOCAL } from '../../api/client.ts';
 import { usePoll } from '../../api/poll.ts';
+import { SelectedApp } from '../../cluster/selected-app.tsx';
 import { useCluster, useRole } from '../../cluster/state.ts';
 import { type TrafficIndex, useTopology, useTraffic } from '../../cluster/traffic.tsx';
 import { href, parameter, setParameters } from '../../shell/location.ts';
@@ -31,6 +32,7 @@ const NO_FILTERS = { q: '', show: '', only: '' };
 function Toolbar() {
   return (
     <PageHeader title="Map">
+      <SelectedApp />
       <input
         class="map-url"
         aria-label="Follow a URL"
@@ -188,7 +190,11 @@ export function MapPage() {
   const isShown = data !== undefined && !isEmpty;
   return (
     <>
-      {!isShown && <PageHeader title="Map" />}
+      {!isShown && (
+        <PageHeader title="Map">
+          <SelectedApp />
+        </PageHeader>
+      )}
       <LoadState data={data} error={topology.error} />
       {isEmpty && (
         <Empty title="Nothing to map yet">

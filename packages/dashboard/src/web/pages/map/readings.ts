@@ -2,6 +2,7 @@
 import type { BackendHealth, MemberStatus, NodeStatus, Usage } from '@flotilla/shared/api';
 import type { Problem } from '@flotilla/shared/problems';
 import { backendState } from '../../cluster/health.ts';
+import { mayHaveHiddenPools } from '../../cluster/owners.ts';
 import type { PartUsage, TrafficIndex } from '../../cluster/traffic.tsx';
 import { abbreviated, count, figure } from '../../ui/format.ts';
 import type { Tone } from '../../ui/labels.tsx';
@@ -87,7 +88,7 @@ function poolHealth(part: Part, healthOf: (backend: Part) => BackendHealth | und
 function routeHealth({ subject, outputs }: Part, read: Readings): [Tone, string] {
   if (subject.kind !== 'route' || subject.route.response !== '') return ['good', ''];
   const used = outputs.length === 1 ? outputs : outputs.filter(({ title }) => shareOf(subject.route, title) > 0);
-  if (used.length === 0) return ['bad', 'its pool does not exist'];
+  if (used.length === 0) return mayHaveHiddenPools(subject.route) ? ['quiet', ''] : ['bad', 'its pool does not exist'];
   const worst = used.reduce((a, b) => (severity(read(b)) > severity(read(a)) ? b : a));
   const reading = read(worst);
   if (severity(reading) === 0) return ['good', ''];

@@ -1,6 +1,8 @@
 /** The Routes page: the state of the providers, the listeners, and one table with the routes of all listeners. */
 import type { ResourceOwner, Topology, TopologyListener } from '@flotilla/shared/api';
 import { useMemo } from 'preact/hooks';
+import { ownerKind } from '../../cluster/owners.ts';
+import { SelectedApp } from '../../cluster/selected-app.tsx';
 import { useCluster, useRole } from '../../cluster/state.ts';
 import { useTopology, useTraffic } from '../../cluster/traffic.tsx';
 import { href, parameter } from '../../shell/location.ts';
@@ -13,9 +15,6 @@ import { ListenerTable } from './listener-table.tsx';
 import { Providers } from './providers.tsx';
 import { RouteTable } from './route-table.tsx';
 import { type RouteRow, routeRows, targetText } from './rows.ts';
-
-/** The value of the URL parameter `owner`. */
-const providerOf = (owner: ResourceOwner | undefined): string => owner?.provider ?? 'file';
 
 const routeText = (row: RouteRow): string =>
   [
@@ -38,7 +37,7 @@ function useSelection({ listeners }: Topology) {
   return useMemo(() => {
     const matches = matcher(search);
     const isSelected = (name: string, itemOwner: ResourceOwner | undefined) =>
-      (listener === '' || name === listener) && (owner === '' || providerOf(itemOwner) === owner);
+      (listener === '' || name === listener) && (owner === '' || ownerKind(itemOwner) === owner);
     const routes = all
       .filter(({ row, text }) => isSelected(row.listener, row.owner) && matches(text))
       .map(({ row }) => row)
@@ -105,7 +104,7 @@ function Content({ topology }: { topology: Topology }) {
 
 function filterChoices({ listeners, pools }: Pick<Topology, 'listeners' | 'pools'>) {
   const owners = listeners.flatMap((listener) => [listener, ...listener.routes]).map(({ owner }) => owner);
-  const byProvider = new Map(owners.map((owner) => [providerOf(owner), owner]));
+  const byProvider = new Map(owners.map((owner) => [ownerKind(owner), owner]));
   return {
     listeners: listeners.map(({ name }) => name),
     pools: pools.map(({ name }) => name),
@@ -120,6 +119,7 @@ export function RoutesPage() {
   return (
     <>
       <PageHeader title="Routes">
+        <SelectedApp />
         <SearchField label="Host, path, filter, pool or owner" />
         <Filter name="listener" label="Listener" all="All listeners" choices={choices.listeners} />
         <Filter name="pool" label="Pool" all="All pools" choices={choices.pools} />
@@ -127,7 +127,8 @@ export function RoutesPage() {
       </PageHeader>
       <Providers />
       <LoadState data={data} error={error} />
-      {data?.listeners.length === 0 && (
+      {data?.listeners.length === 0 && parameter('app') !== '' && <Empty title="This app has no routes" />}
+      {data?.listeners.length === 0 && parameter('app') === '' && (
         <Empty title="No listeners yet">
           A listener accepts connections on a port, and its routes send them to pools.{' '}
           {isAdmin && <a href={href('config')}>Add one to the configuration</a>}

@@ -1,5 +1,6 @@
 /** The table of routes. */
 import { useMemo } from 'preact/hooks';
+import { mayHaveHiddenPools } from '../../cluster/owners.ts';
 import { ALL_REQUESTS, responseText } from '../../cluster/route-text.ts';
 import { useRole } from '../../cluster/state.ts';
 import { type TrafficIndex, usageColumns } from '../../cluster/traffic.tsx';
@@ -51,6 +52,12 @@ function targetCell(route: RouteRow, pools: ReadonlyMap<string, PoolRow>) {
     );
   }
   return targets.map(({ pool, percent }) => {
+    if (!pools.has(pool) && mayHaveHiddenPools(route))
+      return (
+        <div>
+          {pool} <small class="nowrap quiet">shared pool</small>
+        </div>
+      );
     const { tone, word } = poolState(pools.get(pool));
     return (
       <div>

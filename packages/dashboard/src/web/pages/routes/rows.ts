@@ -12,7 +12,12 @@ export interface RouteRow extends TopologyRoute {
 
 export const routeRows = (listeners: readonly TopologyListener[]): RouteRow[] =>
   listeners.flatMap(({ name, routes }) =>
-    routes.map((route, index) => ({ ...route, listener: name, position: index + 1, match: matchText(route) })),
+    routes.map((route, index) => ({
+      ...route,
+      listener: name,
+      position: (route.position ?? index) + 1,
+      match: matchText(route),
+    })),
   );
 
 function matchText({ host, path }: TopologyRoute): string {

@@ -1,0 +1,21 @@
+/** Tests the state that the Apps page gives an app. */
+import type { AppSummary, BackendHealth, ClusterCondition } from '@flotilla/shared/api';
+import { expect, it } from 'vitest';
+import { appRows, avoidedCounts } from './rows.ts';
+
+const APP: AppSummary = {
+  ...{ name: 'shop', hosts: [{ host: 'shop.test', url: 'http://shop.test/' }], certificates: [], listener: null },
+  ...{ pools: [], routedPools: ['common'], backends: { up: 2, total: 3 } },
+  ...{ isInMaintenance: false, isEdited: false, revision: 1, at: 0, author: '' },
+};
+
+it('subtracts the avoided backends of its pools, unless they are down anyway', () => {
+  const verdicts = { 'common/b1': 'up', 'common/b2': 'down', 'other/b1': 'up' };
+  const health = Object.entries(verdicts).map(([key, verdict]) => {
+    const [pool, backend] = key.split('/');
+    return { pool, backend, verdict, state: 'enabled', avoidedHere: false } as BackendHealth;
+  });
+  const conditions = new Map(Object.keys(verdicts).map((key) => [key, { state: 'avoided' } as ClusterCondition]));
+  const [row] = appRows([APP], [], [], avoidedCounts(health, conditions));
+  expect(row?.state).toEqual({ tone: 'warn', word: '1 of 3 up' });
+});
