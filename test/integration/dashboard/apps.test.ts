@@ -186,10 +186,6 @@ it.runIf(hasBrowser)('says that a rollback would delete an app, and names its ba
   expect(await preview.innerText()).toContain('newer/localhost:1');
   expect(await preview.innerText()).not.toContain('localhost-1');
   await dashboard.press('Cancel');
-
-  await page.locator('.cm-content').press('Control+a');
-  await page.keyboard.insertText('{ app: wiki, hosts: [wiki.test] }');
-  await page.locator('#config-problems', { hasText: /1 problem.*flotilla apply FILE/ }).waitFor();
 });
 
 it.runIf(hasBrowser)('shows many apps in pages, and finds one by its host', async () => {

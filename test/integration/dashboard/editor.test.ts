@@ -77,6 +77,12 @@ const stored = (): Promise<string> => dashboard.page.evaluate('JSON.stringify({ 
 describe.runIf(hasBrowser)('the configuration editor', () => {
   beforeEach(() => dashboard.replaceConfig(DOCUMENT));
 
+  it('says how to apply the file of an app that is pasted into it', async () => {
+    await open();
+    await edit(() => 'app: wiki\nhosts: [wiki.test]\n');
+    await find('#config-problems', /1 problem.*flotilla apply FILE/).waitFor();
+  });
+
   it('marks errors while typing, previews a change, and applies and undoes it with the keyboard', async () => {
     await open();
     const audit = async () => (await dashboard.call('GET', '/v1/audit')).body.items;
