@@ -182,7 +182,7 @@ it.runIf(hasBrowser)('says that a rollback would delete an app, and names its ba
   await apply({ app: 'newer', hosts: ['newer.test'], plainHttp: true, backends: ['localhost:1'] });
   const page = await dashboard.open(`config?back=${before}`);
   const preview = page.getByRole('dialog');
-  await preview.getByText('Backends removed').waitFor();
+  await preview.getByText(/app newer: .*would be deleted/).waitFor();
   expect(await preview.innerText()).toContain('newer/localhost:1');
   expect(await preview.innerText()).not.toContain('localhost-1');
   await dashboard.press('Cancel');
