@@ -145,6 +145,6 @@ it('rolls back beside a closed app only with a decision, and can leave all apps 
   expect(await run(1, 'rollback', good)).toMatch(/app shop: .*would leave maintenance[^]*add --keep-apps/);
   await run(0, 'rollback', good, '--keep-apps');
   expect(await sites()).toEqual({ ...expected, pools: expected.pools.filter(({ name }) => name !== 'bad') });
-  await run(0, 'rollback', good, '--change-apps', 'shop,trial');
+  await run(0, 'rollback', good, '--change-apps', 'shop,trial,blog');
   expect((await call('GET', '/v1/apps')).items).toMatchObject([{ isInMaintenance: false }, { name: 'trial' }]);
 });

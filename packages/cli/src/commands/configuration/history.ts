@@ -6,7 +6,7 @@ import type { Command } from 'commander';
 import { type AuditEntry, EXIT, type RevisionSummary } from '@flotilla/shared';
 import { appOption, findApp, findAppName } from '../../apps/index.ts';
 import { CliError } from '../../cli-error.ts';
-import { type ApiClient, LOCAL_READ, type Query } from '../../client/index.ts';
+import { type ApiClient, joinQueries, LOCAL_READ, type Query } from '../../client/index.ts';
 import { apiCommand, numberBetween, parseWhen, wholeNumber } from '../../command-base/index.ts';
 import { FLOTILLA } from '../../invocation.ts';
 import { HISTORY_MAX_COUNT } from '../../limits.ts';
@@ -48,7 +48,7 @@ export const STARTS_LIKE_APP = /^[a-z]/i;
 
 async function readHistory(client: ApiClient, target: string | undefined, options: JournalOptions) {
   const app = target === undefined ? undefined : await findAppName(client, target, readingOf(options));
-  const history = await client.get('GET /v1/config/history', { query: { ...queryOf(options), app } });
+  const history = await client.get('GET /v1/config/history', { query: joinQueries(queryOf(options), { app }) });
   const isFiltered = (options.by ?? options.since ?? options.until) !== undefined;
   // This reports a name that no app has.
   if (app !== undefined && history.items.length === 0 && !isFiltered) await findApp(client, app, readingOf(options));
