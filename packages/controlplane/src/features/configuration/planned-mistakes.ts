@@ -36,7 +36,8 @@ export function plannedMistakes(
   const readSecret = secretReader(keyring);
   if (type === 'config.replace' || type === 'config.rollback') {
     // The author of a cluster file cannot correct the secret of an app.
-    const isOfApp = ({ name }: SecretConfig) => callHooks(state, 'isStoredForApp', state, `secret/${name}`).some(Boolean);
+    const isOfApp = ({ name }: SecretConfig) =>
+      callHooks(state, 'isStoredForApp', state, `secret/${name}`).some(Boolean);
     return findMistakes(after, { readSecret: (secret) => (isOfApp(secret) ? null : readSecret(secret)) });
   }
   const found = findMistakes(after, { readSecret, includes: (list, name) => Object.hasOwn(plan[list], name) });

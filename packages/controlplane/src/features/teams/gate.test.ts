@@ -292,7 +292,9 @@ it('takes its names from a default route or a wider wildcard, but not from a nar
 
 it('uploads no certificate for a site below its wildcard, and presents an upload only while an app names it', async () => {
   for (const host of ['rival.shop.test', '*.shop.test'])
-    expect((await shop('PUT', '/v1/certificates/mine?app=shop-x', await certificateFor('mine', host))).status).toBe(403);
+    expect((await shop('PUT', '/v1/certificates/mine?app=shop-x', await certificateFor('mine', host))).status).toBe(
+      403,
+    );
   await must(shop('PUT', '/v1/certificates/mine?app=shop-x', await certificateFor('mine', 'x.shop.test')));
   const { certificates, ...rest } = await must(admin('GET', '/v1/config'));
   const document = { ...rest, certificates: certificates.filter(({ name }: { name: string }) => name !== 'mine') };

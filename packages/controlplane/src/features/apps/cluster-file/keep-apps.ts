@@ -65,7 +65,7 @@ export function keepApps(state: ReadonlyState, document: unknown, upcoming = NOT
   const config = shapeOf(document);
   // The write reports the errors of a malformed document.
   if (config === null) return { document, hosts: new Set(), kept: [], lacking: [], ifApps, locate: (detail) => detail };
-  refuseReplacedItems(state, config);
+  refuseReplacedItems(state, document);
   const mentioned = new Set(config.listeners.filter(servesHttp).flatMap(({ routes }) => routes.map(siteOf)));
   const omitted = ({ owns }: AppRow): string[] => namesIn(owns, 'host').filter((host) => !mentioned.has(host));
   const rows = liveApps(state).filter((row) => omitted(row).length > 0);

@@ -5,8 +5,9 @@ import type { ReadonlyState } from '../../../state-machine/index.ts';
 import { refuseConflicts } from '../planning/batch.ts';
 import { ownerRowOf } from './owner-of.ts';
 
-/** The document may list such an item as it is, because its own routes can use it too. */
-export function refuseReplacedItems(state: ReadonlyState, { secrets, certificates }: Config): void {
+/** The document must be well-formed. It may list such an item as it is, because its own routes can use it too. */
+export function refuseReplacedItems(state: ReadonlyState, document: unknown): void {
+  const { secrets = [], certificates = [] } = document as Partial<Config>;
   const ofApp = (key: string, path: string): ErrorDetail[] => {
     const { app } = ownerRowOf(state, key);
     return app === null || state.appClaims.has(key) ? [] : [{ path, message: `belongs to app ${app}` }];

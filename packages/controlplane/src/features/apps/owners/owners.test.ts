@@ -2,6 +2,7 @@
 import { FEATURE_LEVEL, LEVEL_OF } from '@flotilla/shared';
 import { describe, expect, it } from 'vitest';
 import type { OwnerChange } from '../../configuration/state/index.ts';
+import { historyOfApp } from '../resources/version-line.ts';
 import { Holdings } from '../scope/holdings.ts';
 import { AppLog } from '../testing/app-log.ts';
 import { appOf, certificateOf, refusalOf } from '../testing/samples.ts';
@@ -108,13 +109,14 @@ describe.for(Object.entries(SENDERS))('after an app has lost a %s that sends a s
   });
 });
 
-it('moves secrets and permissions to the new name of an app, and back if that is undone', () => {
+it('moves secrets, permissions and the history to the new name of an app, and back if that is undone', () => {
   const log = new AppLog();
   store(log, 'own', 'one', of('shop'));
   store(log, 'lent', 'one', { ownership: { allow: ['shop'] } });
-  log.apply(appOf('shop'));
+  const { revision } = log.apply(appOf('shop'));
   const renaming = log.apply(appOf('store', { hosts: ['shop.test'], renamedFrom: 'shop' }), { guard });
   expect(ownersIn(log)).toEqual({ own: 'store', lent: 'cluster + shop + store' });
+  expect(historyOfApp(log.state, 'store').map((each) => each.revision)).toEqual([renaming.revision, revision]);
   abort(log, renaming);
   expect(ownersIn(log)['own']).toBe('shop');
 });
@@ -138,7 +140,12 @@ describe('the upgrade', () => {
     const { log, team, finish } = start();
     for (const name of ['shared', 'lost', 'unused']) store(log, name, 'one', team);
     store(log, 'company', 'one');
-    log.must({ type: 'resource.put', kind: 'certificate', name: 'bought', value: await certificateOf('bought', 'shop.test') });
+    log.must({
+      type: 'resource.put',
+      kind: 'certificate',
+      name: 'bought',
+      value: await certificateOf('bought', 'shop.test'),
+    });
     const filters = (...names: string[]) => names.flatMap((name) => login(name).filters);
     log.apply(appOf('shop', { filters: filters('shared', 'company'), certificate: 'bought' }));
     log.apply([appOf('blog', login('shared')), appOf('alien', { filters: filters('shared', 'lost') })]);

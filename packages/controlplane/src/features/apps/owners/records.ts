@@ -1,6 +1,7 @@
 /** Adds to the records of a change of apps what it means for the owners and permissions of secrets and certificates. */
 import { type ErrorDetail, KIND_OF } from '@flotilla/shared';
 import type { ReadonlyState } from '../../../state-machine/index.ts';
+import { poolReferences, type Reference, routeReferences } from '../../configuration/state/index.ts';
 import { joinPath } from '../input/file-paths.ts';
 import { refuseConflicts } from '../planning/batch.ts';
 import type { Target, Wish } from '../planning/target.ts';
@@ -32,8 +33,18 @@ export function withOwnership(
   return records.map((record) => ({ ...record, ...additions.get(record.name) }));
 }
 
-function lackingPermissions(state: ReadonlyState, { references }: Wish, app: string) {
-  return references.flatMap(({ list, name, path }) => {
+/** A rollback can bring back edits, which name more than the file does. */
+function referencesOf({ references, pastEdits }: Wish): Reference[] {
+  const { hosts = {}, pools = {} } = pastEdits?.after ?? {};
+  return [
+    ...references,
+    ...Object.values(hosts).flatMap(({ routes }) => routes.flatMap(routeReferences)),
+    ...Object.values(pools).flatMap(poolReferences),
+  ];
+}
+
+function lackingPermissions(state: ReadonlyState, wish: Wish, app: string) {
+  return referencesOf(wish).flatMap(({ list, name, path }) => {
     const key = `${KIND_OF[list]}/${name}`;
     const { app: owner, team, allowed } = ownerRowOf(state, key);
     const isOwn = state.appClaims.get(key) === app || (owner === app && team === undefined);

@@ -11,7 +11,7 @@ import { currentVersion } from '../state/rows.ts';
 import type { AppRow, VersionRow } from '../state/tables.ts';
 import { editsOf } from './edits.ts';
 import { routesOfApps, type Site } from './site.ts';
-import { editsOfApp, type LiveApp, readLiveApp } from './versions.ts';
+import { appOf, editsOfApp, type LiveApp, readLiveApp } from './versions.ts';
 
 export interface Version {
   readonly revision: number;
@@ -129,14 +129,28 @@ export function missingVersion(row: AppRow, revision: number | undefined): Floti
   });
 }
 
-/** Returns the entries of the history that are versions of an app, and its stored files that are older than the history. */
+/**
+ * Returns the entries of the history that are versions of an app, and its stored files that are older than the history. Those
+ * under the app's previous name follow.
+ */
 export function historyOfApp(state: ReadonlyState, name: string): ListedVersion[] {
   const row = state.apps.get(name);
   if (row === undefined) return [];
+  const first = row.versions.find(({ isFirst }) => isFirst === true);
+  const renamed = first && state.apps.get(appOf(first).renamedFrom ?? '');
+  const own = listedVersions(state, row);
+  if (first === undefined || renamed?.removedRevision !== first.revision) return own;
+  return [
+    ...own.filter(({ revision }) => revision >= first.revision),
+    ...historyOfApp(state, renamed.name).filter(({ revision }) => revision < first.revision),
+  ];
+}
+
+function listedVersions(state: ReadonlyState, row: AppRow): ListedVersion[] {
   return versionLine(state, row).flatMap(({ revision, entry, file, isDiscarded }): ListedVersion | [] => {
     if (entry !== undefined) return { ...entry, isDiscarded };
     if (file?.revision !== revision) return [];
     const origin = { timeMs: file.at, author: file.author, source: '', action: 'app.change' };
-    return { revision, previousRevision: 0, ...origin, summary: `app ${name} changed`, isDiscarded };
+    return { revision, previousRevision: 0, ...origin, summary: `app ${row.name} changed`, isDiscarded };
   });
 }

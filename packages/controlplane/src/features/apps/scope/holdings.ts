@@ -108,7 +108,9 @@ export class Holdings {
       versions.some(
         (each) => each.revision === revision || (each.revision < revision && owners.includes(`app/${name}`)),
       );
-    return [...this.state.apps.entries()].some(([name, row]) => this.hasApp(name) && !this.isPredecessor(name) && isVersion(row));
+    return [...this.state.apps.entries()].some(
+      ([name, row]) => this.hasApp(name) && !this.isPredecessor(name) && isVersion(row),
+    );
   }
 
   hasToken(name: string): boolean {
