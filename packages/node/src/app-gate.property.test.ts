@@ -42,10 +42,11 @@ function answerOf(snapshot: RoutingSnapshot, site: string, [address, port]: read
   const host = site.replace('*', 'any');
   const request = { listener: listener.name, host, path, method: 'GET', clientIp: '10.9.9.9', headers: [] };
   const { action, pools, filters, match: matched } = explain(snapshot, request)!;
-  const presented = (listener.tls?.certificates ?? []).map(
-    (name) => snapshot.certificates.find((item) => item.name === name)!.certPem,
-  );
-  const withName = (name: string) => presented.find((pem) => certificateFacts(pem)!.dnsNames.includes(name));
+  const { certificates = [], assigned = {}, reserved = {} } = listener.tls ?? {};
+  const pemOf = (name: string | undefined) => snapshot.certificates.find((item) => item.name === name)?.certPem;
+  const candidates = assigned[site] ?? certificates.filter((name) => reserved[name] === undefined);
+  const withName = (name: string) =>
+    candidates.map(pemOf).find((pem) => certificateFacts(pem!)!.dnsNames.includes(name));
   const applied = filters.filter(({ applies }) => applies).map(({ name }) => name);
   const ownPools = snapshot.pools.filter(({ name }) => APPS.includes(name) && pools.some(({ pool }) => pool === name));
   return {
@@ -57,7 +58,8 @@ function answerOf(snapshot: RoutingSnapshot, site: string, [address, port]: read
     action: [action?.type, ...pools.map(({ pool }) => pool)],
     backends: ownPools.flatMap(({ backends }) => backends.map((backend) => backend.port)),
     protection: [listener.protocol, listener.allow, applied, applied.includes('basic-auth') && snapshot.secrets],
-    certificate: withName(host) ?? withName(host.replace(/^[^.]+/, '*')) ?? presented[0],
+    certificate:
+      withName(host) ?? withName(host.replace(/^[^.]+/, '*')) ?? pemOf(assigned[site]?.[0] ?? certificates[0]),
   };
 }
 

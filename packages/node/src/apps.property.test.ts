@@ -96,14 +96,7 @@ class Scenario {
         throw error;
       const text = `${error.message} ${error.details.map(({ message }) => message).join()}`;
       this.steps.push(`  refused: ${text}`);
-      for (const reason of [
-        'belongs to app',
-        'also be presented',
-        'undo edits',
-        'conflict with',
-        'to no app',
-        'is used by',
-      ])
+      for (const reason of ['belongs to app', 'undo edits', 'conflict with', 'to no app', 'is used by'])
         if (text.includes(reason)) this.#seen.add(`refused: ${reason}`);
       expect(this.log.state.meta.revision).toBe(revision);
       return null;
@@ -385,7 +378,7 @@ test('changes one site without changing the answers of any other, and makes an a
   }
   expect([...seen].toSorted()).toEqual([
     ...['applied in maintenance', 'kept a drain', 'kept a listener', 'kept an app', 'kept the default certificate'],
-    ...['merge of edits', 'overwrite of edits', 'refused: also be presented', 'refused: belongs to app'],
+    ...['merge of edits', 'overwrite of edits', 'refused: belongs to app'],
     ...['refused: conflict with', 'refused: is used by', 'refused: to no app', 'refused: undo edits'],
     ...['revived by a rollback', 'rollback', 'rollback of a deletion', 'takeover'],
     ...['change', 'creation', 'deletion'].map((kind) => `undid a ${kind} after another site changed the certificates`),

@@ -159,6 +159,7 @@ export const FEATURE_LEVELS = [
         'The history names the owners that each revision changes, and discarded versions are evicted first.',
       appSets: 'Apps can be applied as a set, and a directory stores its cluster file as the base of its next version.',
       itemOwners: 'Each secret and uploaded certificate has a recorded owner, and the apps that it is allowed for.',
+      assignedCertificates: 'Listeners record which certificates belong to which hosts, and the leader updates apps.',
       memberMemory: 'Members announce their memory, which limits the size of the configuration and its history.',
     },
   },

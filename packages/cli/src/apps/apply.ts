@@ -39,14 +39,13 @@ import { AppInput } from './input.ts';
 import type { ApplyOptions } from './options.ts';
 import { awaitCertificates, reportHosts } from './serving.ts';
 import { dryRunApps } from './requests.ts';
+import { awaitUpdates } from './updates.ts';
 
 /** One run of `apply`. */
 interface Run {
   readonly context: ApiContext;
   readonly input: AppInput;
   readonly options: ApplyOptions;
-  /** The query parameters of all its writes. */
-  readonly query: string;
 }
 
 function readInput(files: ConfigFiles, options: ApplyOptions): AppInput {
@@ -111,7 +110,7 @@ export async function applyApps(context: ApiContext, files: ConfigFiles, options
   if (refusal !== null && options.dryRun !== true) throw refusalError(refusal);
   if (refusal !== null) warn(`without --dry-run, this fails: ${refusalText(refusal)}`);
   if (options.dryRun === true) return showDone(format, isNeeded ? 'nothing was changed' : 'no changes', planned);
-  const run = { context, input, options, query };
+  const run = { context, input, options };
   // The preconditions ensure that exactly the previewed changes are applied. Apps do not depend on the revision.
   const write = (decided: Query) =>
     client.call('POST /v1/apps', {
@@ -160,38 +159,25 @@ async function finish(run: Run, first: Result, { diff, kept }: AppDryRunResponse
   let result = first;
   const isWhole = kept.length === 0 && result.apps.every(({ edits }) => edits.length === 0);
   const isRepeated = result.changed === false && input.cluster === null;
-  let guard = await (isRepeated ? joinOwnGuards(run, result) : awaitVerdict(context, result, { ...options, isWhole }));
+  const guard = await (isRepeated
+    ? joinOwnGuards(run, result)
+    : awaitVerdict(context, result, { ...options, isWhole }));
   const showResult = (more: object): void => {
     if (format !== 'table') showDone(format, '', { ...result, ...(guard && { guard }), ...more });
   };
   const warnOfRedirects = (): void => {
     for (const host of result.apps.flatMap(({ deferredRedirects }) => deferredRedirects))
-      warn(`HTTP still serves ${host}; once it has a certificate, repeat this command`);
+      warn(`HTTP still serves ${host}; the cluster adds the redirect once it has a certificate`);
   };
   const stop = (): void => {
     if (!isRejected(guard)) warnOfRedirects();
     showResult(isRejected(guard) ? { problems: guard?.evidence } : {});
   };
-  // Waiting would use up the time for a confirmation, and a redirect would outlast an undo of its target.
+  // Waiting would use up the time for a confirmation.
   if (options.wait === 'commit' || !isKept(guard)) return stop();
   const waiting = { timeoutMs: options.timeout, print: printerOf(format), printsReasons: format === 'table' };
   const orders = await awaitCertificates(client, result.apps, waiting);
-  const isIssued = (host: string): boolean => !orders.hosts.has(host);
-  const ready = result.apps.filter(
-    ({ deferredRedirects, interimCertificates, hosts }) =>
-      deferredRedirects.some(isIssued) ||
-      (interimCertificates !== undefined && hosts.some(({ host }) => isIssued(host))),
-  );
-  const redirected = ready.length === 0 ? null : await applyIssued(run, ready, result.revision);
-  if (redirected !== null) {
-    const apps = result.apps.map((app) => {
-      const { deferredRedirects } = redirected.apps.find(({ name }) => name === app.name) ?? app;
-      return { ...app, deferredRedirects };
-    });
-    result = { ...result, revision: redirected.revision, changed: true, apps };
-    guard = (await awaitVerdict(context, redirected, options)) ?? guard;
-    if (!isKept(guard)) return stop();
-  }
+  result = { ...result, apps: await awaitUpdates(client, result.apps, orders.hosts, waiting.print) };
   warnOfRedirects();
   const scope = { revision: first.revision, diff, isWholeCluster: input.cluster !== null, uncertified: orders.hosts };
   const report = await reportHosts(context, result.apps, scope);
@@ -200,28 +186,6 @@ async function finish(run: Run, first: Result, { diff, kept }: AppDryRunResponse
   if (failures.length === 0) return;
   const advice = 'The change stays in effect, and the cluster keeps trying. To check on it, repeat this command.';
   throw new CliError(EXIT.failure, [...failures, advice].join('\n'));
-}
-
-/** Applies the apps again, now that they have their certificates. Returns null if it is too late for that. */
-async function applyIssued({ context, input, options, query }: Run, ready: AppOutcome[], revision: number) {
-  const { client } = context;
-  const body = { apps: input.apps.filter(({ app }) => ready.some(({ name }) => name === app)) };
-  // What others have changed during the wait must stay: their edits, and newer versions of these apps.
-  const planned = await dryRunApps(client, body, { edits: 'merge', force: options.force });
-  const { items } = await client.get('GET /v1/apps');
-  const isCurrent = ({ app }: (typeof body.apps)[number]): boolean =>
-    items.some((item) => item.name === app && item.revision <= revision);
-  if (!planned.changed || !body.apps.every(isCurrent)) return null;
-  const writing = client.call('POST /v1/apps', {
-    query: joinQueries(query, { edits: 'merge', force: options.force, ifVersion: planned.version }),
-    yaml: JSON.stringify(body),
-  });
-  const written = await whenWritten(client, writing, planned.revision);
-  const hasRedirects = ready.some(({ deferredRedirects }) => deferredRedirects.length > 0);
-  printerOf(context.format)(
-    `revision ${written.revision}: ${hasRedirects ? 'HTTP redirects to HTTPS' : 'the previous certificate is removed'}`,
-  );
-  return { apps: planned.apps, ...written };
 }
 
 export async function diffApps(

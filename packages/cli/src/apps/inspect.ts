@@ -80,6 +80,12 @@ async function showStoredApp({ client, format }: ApiContext, name: string, query
   const detail = await client.get('GET /v1/apps/:name', { params: { name }, query });
   show(renderValue(format, detail.app));
   if (detail.isInMaintenance) remark(`App ${name} is in maintenance.`);
+  for (const [host, names] of Object.entries(detail.keptCertificates ?? {})) {
+    const kept = names.length === 0 ? 'plain HTTP' : `certificate ${names.join(', ')}`;
+    remark(
+      `${host} keeps ${kept} from before an upgrade. To end that, set certificate or acme, or apply with --exact.`,
+    );
+  }
   if (detail.edits.length > 0) {
     const { renderDiff } = await import('../output/diff.ts');
     remark(

@@ -19,6 +19,7 @@ import {
 import { findAppName } from './find.ts';
 import type { RollbackOptions } from './options.ts';
 import { awaitCertificates } from './serving.ts';
+import { awaitUpdates } from './updates.ts';
 
 export async function deleteApp(
   context: ApiContext,
@@ -80,11 +81,11 @@ export async function rollBackApp(
   );
   const writing = client.call('POST /v1/apps/:name/rollback', { ...request, query });
   const first = await whenWritten(client, writing, planned.revision);
-  // Waiting would use up the time of a guard, and a redirect would outlast an undo of its target.
+  // Waiting would use up the time of a guard.
   const waits = wait !== 'commit' && first.guarded !== true;
-  const https = waits ? await completeHttps(client, planned, first.revision) : { apps: planned.apps, problems: [] };
+  const https = waits ? await awaitHttps(client, planned.apps) : { apps: planned.apps, problems: [] };
   for (const host of https.apps.flatMap(({ deferredRedirects }) => deferredRedirects))
-    remark(`warning: HTTP still serves ${host}; once it has a certificate, apply the output of get app ${name}`);
+    remark(`warning: HTTP still serves ${host}; the cluster adds the redirect once it has a certificate`);
   const { pools } = await client.get('GET /v1/apps/:name', { params: { name } });
   const concerns = (pool: string): boolean => pools.includes(pool);
   const appOf = planned.apps[0]?.change === 'created' ? undefined : () => name;
@@ -98,20 +99,10 @@ export async function rollBackApp(
 }
 
 /** A restored version may have to order its certificates again, and gets its redirects once they are issued. */
-async function completeHttps(client: ApiClient, { apps, restores }: AppDryRunResponse, revision: number) {
-  const params = { name: apps[0]?.name ?? '' };
+async function awaitHttps(client: ApiClient, apps: AppDryRunResponse['apps']) {
   const waiting = { timeoutMs: CERTIFICATE_WAIT_MS, print: remark, printsReasons: true };
   const { hosts, problems } = await awaitCertificates(client, apps, waiting);
-  const isDone = ({ deferredRedirects, interimCertificates }: (typeof apps)[number]): boolean =>
-    deferredRedirects.every((host) => hosts.has(host)) && (interimCertificates === undefined || hosts.size > 0);
-  if (apps.every(isDone)) return { apps, problems };
-  // What others have changed during the wait must stay: their edits, and a newer version of the app.
-  const current = await client.get('GET /v1/apps/:name', { params });
-  if (current.revision > revision) return { apps, problems };
-  const query = { wait: 'all', edits: 'merge', ifVersion: current.version };
-  const { body } = await client.call('POST /v1/apps/:name/rollback', { params, query, body: { revision: restores } });
-  remark(`revision ${body.revision}: the new certificates are in use`);
-  return { apps: body.apps, problems };
+  return { apps: await awaitUpdates(client, apps, hosts, remark), problems };
 }
 
 export async function setAppMaintenance({ client, format }: ApiContext, target: string, isOn: boolean): Promise<void> {

@@ -12,6 +12,7 @@ export * from './test-backend.ts';
 export { StubCa } from '../features/acme/testing/stub-ca.ts';
 export * from '../features/docker/testing/containers.ts';
 export * from '../features/docker/testing/engine-server.ts';
+export { servedCertificate } from '../features/configuration/state/index.ts';
 export { sharedKeys } from '../features/load/backend-keys.ts';
 export { LoadExchange } from '../features/load/exchange.ts';
 export { endpointsOf as dnsEndpoints } from '../features/steering/dns/endpoints.ts';

@@ -24,12 +24,14 @@ export interface Answer {
   readonly certificate: string | undefined;
 }
 
-/** An independent statement of the rule in docs/tls.md: an exact name, then a wildcard, then the first. */
-function certificateOf({ certificates }: RoutingSnapshot, { tls }: ListenerSpec, host: string): string | undefined {
+/** An independent statement of the rule in docs/tls.md: what is assigned, an exact name, then a wildcard, then the first. */
+function certificateOf({ certificates }: RoutingSnapshot, { tls }: ListenerSpec, site: string): string | undefined {
+  const host = site.replace('*', 'any');
   const namesOf = (name: string) =>
     certificateFacts(certificates.find((item) => item.name === name)!.certPem)!.dnsNames;
-  const withName = (wanted: string) => tls?.certificates.find((name) => namesOf(name).includes(wanted));
-  return withName(host) ?? withName(host.replace(/^[^.]+/, '*')) ?? tls?.certificates[0];
+  const withName = (wanted: string) =>
+    tls?.certificates.find((name) => tls.reserved?.[name] === undefined && namesOf(name).includes(wanted));
+  return tls?.assigned?.[site]?.[0] ?? withName(host) ?? withName(host.replace(/^[^.]+/, '*')) ?? tls?.certificates[0];
 }
 
 /** Returns the answers for each host on each port on which it has routes, by keys such as `shop.test 443 /admin`. */
@@ -49,7 +51,7 @@ function readAnswers(log: AppLog): Map<string, Answer> {
           action: action?.type ?? refusal,
           backends: backends.map(({ port, weight, state }) => `${port} ${weight} ${state}`),
           filters: filters.filter(({ applies }) => applies).map(({ name }) => name),
-          certificate: certificateOf(snapshot, listener, host),
+          certificate: certificateOf(snapshot, listener, site),
         });
       }
   return answers;

@@ -58,6 +58,11 @@ const AppDetailSchema = object({
     'The versions that a rollback can restore, and the current one. Newest first.',
   ),
   version: string('For `ifVersion`.'),
+  deferredRedirects: optional(strings('The hosts that HTTP serves until their certificate is issued.')),
+  interimCertificates: optional(strings('The certificates that its hosts get until their successors are issued.')),
+  keptCertificates: optional(
+    map(strings(), 'By host, the certificates from before an upgrade that it keeps until its file asks for others.'),
+  ),
 });
 
 const AppOutcomeSchema = object({
@@ -73,7 +78,7 @@ const AppOutcomeSchema = object({
     'What the app takes from something that is no app, so a write needs `takeOver`: hosts, or items such as `pool api`.',
   ),
   deferredRedirects: strings(
-    'The hosts that HTTP keeps serving until their certificate is issued. Repeating the request then adds the redirect.',
+    'The hosts that HTTP keeps serving until their certificate is issued. The cluster then adds the redirect.',
   ),
   interimCertificates: optional(
     strings('The certificates that stay until their successors are issued. The cluster then removes them.'),

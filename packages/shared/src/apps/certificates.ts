@@ -1,27 +1,27 @@
-/** Decides whether a host uses HTTPS, and selects or orders its certificate. docs/expose.md has the rules as a table. */
+/** Decides whether a host uses HTTPS, and selects or orders its certificate. docs/owners.md has the rules. */
 import { certificateFacts } from '../certificate-facts.ts';
-import { type Acme, type Certificate, type Document, freeName, namesOf } from './document.ts';
-import { isAddress, isForHost, isPublicName } from './hosts.ts';
+import { type Acme, type Certificate, type Document, freeName, type Listener, namesOf } from './document.ts';
+import { isAddress, isPublicName } from './hosts.ts';
 import { directoryOf, findOrder, isLetsEncrypt, keeping, type Order, orderOf } from './orders.ts';
 import { PlacementError } from './placement-error.ts';
 import type { App } from './schema.ts';
 
-export interface CertificateContext extends Pick<Document, 'listeners' | 'certificates' | 'settings'> {
+export interface CertificateContext extends Pick<Document, 'certificates' | 'settings'> {
   readonly nowMs: number;
-  /** False for a certificate that its owner can remove at any time, such as that of another app. */
+  /** False for a certificate that the app gets only by naming it, such as that of another app. */
   readonly mayShare: (certificate: Certificate) => boolean;
-  /** True for a certificate of another app. Its wildcard is used if it comes from the CA that this app would ask. */
-  readonly mayBorrow?: (certificate: Certificate) => boolean;
+  /** By host, the certificates that stay although the rules give it others. An empty list means plain HTTP. */
+  readonly held?: Readonly<Record<string, readonly string[]>>;
   /** Whether the cluster has a valid certificate for the ACME entry with this name. */
   readonly isIssued: (certificate: string) => boolean;
   /** True for a certificate that is there only because an earlier file of the app asked for it. */
   readonly isFormer?: (certificate: Certificate) => boolean;
+  /** The orders for single hosts that the app has or takes over. */
+  readonly ownOrders?: readonly Certificate[];
   /** The orders that the app got with the same `acme` as it has now. */
   readonly keptOrders?: readonly Certificate[];
   /** True for one of these that came with a takeover, or from a version that did not derive it from the files. */
   readonly isInherited?: (certificate: Certificate) => boolean;
-  /** Decides on the settings of an order, for a site that has no file. */
-  readonly order?: (stored: Acme | undefined) => Order;
 }
 
 export interface CertificateChoice {
@@ -34,15 +34,24 @@ export interface CertificateChoice {
 
 const using = (...presented: Certificate[]): CertificateChoice => ({ presented, ordered: null });
 
+export interface HostContext extends CertificateContext {
+  /** The listener on which the app gets its HTTPS requests, if that exists. */
+  readonly listener: Pick<Listener, 'tls'> | undefined;
+}
+
 /** `chosen` are the orders for the app's other hosts, with its wildcards among them. */
 export function chooseCertificate(
   app: App,
   host: string,
-  context: CertificateContext,
+  context: HostContext,
   chosen: readonly Certificate[] = [],
 ): CertificateChoice {
   const { certificates: own = [], certificate: wanted } = app;
   if (app.plainHttp === true) return using();
+  const held = context.held && Object.hasOwn(context.held, host) ? context.held[host] : undefined;
+  const holding = held?.flatMap((name) => context.certificates.find((item) => item.name === name) ?? []);
+  const holdsOrder = held?.length === 1 && findOrder(context.ownOrders ?? [], host)?.name === held[0];
+  if (holding !== undefined && holding.length === held?.length && !holdsOrder) return using(...holding);
   if (wanted) return using(named([...own, ...context.certificates], wanted));
   const covering = own.filter((item) => Boolean(item.acme ?? item.keyPem) && covers(item, host));
   if (covering.length > 0) return using(...covering);
@@ -50,18 +59,17 @@ export function chooseCertificate(
   const { former = [], others = [] } = Object.groupBy(shared, (item) =>
     context.isFormer?.(item) ? 'former' : 'others',
   );
-  const [stored, kept] = [findOrder(shared, host), findOrder(context.keptOrders ?? [], host)];
+  const common = holdsOrder ? undefined : commonCertificate(app, host, [...chosen, ...others], context);
+  const [stored, kept] = [findOrder(context.ownOrders ?? [], host), findOrder(context.keptOrders ?? [], host)];
   const history = {
     kept: kept?.acme ?? undefined,
     isInherited: kept !== undefined && context.isInherited?.(kept) === true,
   };
   const [ofCluster, ofApp] = [others.filter((item) => item !== stored), stored ? [stored, ...former] : former];
   const order = (): Order =>
-    context.order?.(stored?.acme ?? undefined) ??
     orderOf(app, host, { ...context, ofCluster: ordersIn(ofCluster), ofApp: ordersIn(ofApp), ...history });
-  const common = commonCertificate(app, host, [...chosen, ...others], context);
   if (stored === undefined && common !== undefined) return using(common);
-  if (stored === undefined && !app.acme && !isPublicName(host)) return currentCertificate(shared, host, context);
+  if (stored === undefined && !app.acme && !isPublicName(host)) return using();
   // The app's order gives way to what a new cluster would use, but an upgrade or a takeover alone must not change its CA.
   const isReady = common !== undefined && (chosen.includes(common) || isAvailable(common, context));
   const isHeld =
@@ -82,27 +90,23 @@ const ordersIn = (certificates: readonly Certificate[]): Acme[] => certificates.
 
 const isAvailable = ({ name, acme }: Certificate, { isIssued }: CertificateContext): boolean => !acme || isIssued(name);
 
-/** Returns a certificate that the host can share with others. One that is not issued yet is the last choice. */
-function commonCertificate(app: App, host: string, shared: readonly Certificate[], context: CertificateContext) {
+/**
+ * Returns a certificate that the cluster offers to the host, or that the app has ordered for its wildcard. The cluster
+ * offers those that it lists on the listener, and the wildcards that it orders. One that is not issued is the last choice.
+ */
+function commonCertificate(app: App, host: string, shared: readonly Certificate[], context: HostContext) {
   const wildcard = wildcardOf(host);
-  const hasName = ({ acme }: Certificate, name: string): boolean => acme?.domains.includes(name) === true;
-  // Other certificates than these may be client certificates for backends.
-  const presented = new Set(context.listeners.flatMap(({ tls }) => tls?.certificates ?? []));
-  const candidates = shared.filter(
-    (item) => covers(item, host) && (presented.has(item.name) || hasName(item, wildcard)),
-  );
-  if (app.acme)
-    return candidates.find((item) => hasName(item, host) || (hasName(item, wildcard) && app.hosts.includes(wildcard)));
-  const isBorrowed = (item: Certificate): boolean =>
-    host !== wildcard &&
-    hasName(item, wildcard) &&
-    context.mayBorrow?.(item) === true &&
-    directoryOf(item.acme) === directoryOf(context.settings?.acme);
+  const isOrderedWildcard = ({ acme }: Certificate): boolean => acme?.domains.includes(wildcard) === true;
+  const covering = shared.filter((item) => covers(item, host));
+  const own = covering.find((item) => host !== wildcard && app.hosts.includes(wildcard) && isOrderedWildcard(item));
+  if (app.acme) return own;
+  const listed = (context.listener?.tls?.certificates ?? [])
+    .flatMap((name) => covering.find((item) => item.name === name) ?? [])
+    .filter((item) => Boolean(item.acme) || !isExpired(item, context.nowMs));
   const usable = [
-    ...candidates
-      .filter((item) => Boolean(item.acme) || !isExpired(item, context.nowMs))
-      .toSorted((a, b) => Number(presented.has(b.name)) - Number(presented.has(a.name))),
-    ...context.certificates.filter(isBorrowed),
+    ...listed.filter((item) => serverNamesOf(item).includes(host)),
+    ...listed,
+    ...covering.filter(isOrderedWildcard),
   ];
   return usable.find((item) => isAvailable(item, context)) ?? usable[0];
 }
@@ -110,24 +114,17 @@ function commonCertificate(app: App, host: string, shared: readonly Certificate[
 /** A wildcard in a certificate stands for exactly one label (RFC 9525 §6.3). */
 export const wildcardOf = (host: string): string => host.replace(/^[^.]+\./, '*.');
 
-/** A site that has HTTPS keeps it, even if its certificate has expired or has another name. */
-function currentCertificate(shared: readonly Certificate[], host: string, { listeners }: CertificateContext) {
-  const listener = listeners.find(({ tls, routes }) => tls && routes.some((route) => isForHost(route, host)));
-  const names = listener?.tls?.certificates ?? [];
-  const current =
-    shared.find((item) => names.includes(item.name) && covers(item, host)) ??
-    shared.find(({ name }) => name === names[0]);
-  return current === undefined ? using() : using(current);
-}
-
 function named(certificates: readonly Certificate[], name: string): Certificate {
   const found = certificates.find((item) => item.name === name);
   if (found === undefined) throw new PlacementError('unknown-certificate', `there is no certificate "${name}"`);
   return found;
 }
 
-export function covers({ acme, certPem = '' }: Certificate, host: string): boolean {
-  const names = acme?.domains ?? certificateFacts(certPem)?.dnsNames ?? [];
+export const serverNamesOf = ({ acme, certPem = '' }: Certificate): readonly string[] =>
+  acme?.domains ?? certificateFacts(certPem)?.dnsNames ?? [];
+
+export function covers(certificate: Certificate, host: string): boolean {
+  const names = serverNamesOf(certificate);
   return names.includes(host) || names.includes(wildcardOf(host));
 }
 

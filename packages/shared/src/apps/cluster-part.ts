@@ -26,20 +26,27 @@ export function partsByKey(config: Config): Map<string, unknown[]> {
 /** The shared listeners stay, without the routes and certificates of the apps. The result may be invalid without them. */
 export function withoutOwned(config: Config, owned: Owned): Config {
   if (owned.length === 0) return config;
-  const keys = new Set(owned.flatMap((app) => app.keys));
+  const removed = config.listeners.flatMap(({ tls }) =>
+    Object.entries(tls?.reserved ?? {}).flatMap(([name, reason]) =>
+      reason === 'removed' ? `certificate/${name}` : [],
+    ),
+  );
+  const keys = new Set([...owned.flatMap((app) => app.keys), ...removed]);
   const others = <T extends { readonly name: string }>(kind: keyof typeof LISTS, items: readonly T[]): T[] =>
     items.filter(({ name }) => !keys.has(`${kind}/${name}`));
-  const isShared = (certificate: string): boolean => !keys.has(`certificate/${certificate}`);
   const listeners = others('listener', config.listeners).map((listener) => {
     if (!servesHttp(listener)) return listener;
-    const { routes, tls } = listener;
-    const choices = Object.entries(tls?.certificateByName ?? {}).filter(([, name]) => isShared(name));
+    const routes = listener.routes.filter((route) => !keys.has(`host/${siteOf(route)}`));
+    if (listener.tls === null) return { ...listener, routes };
+    const { assigned: _assigned, reserved = {}, ...tls } = listener.tls;
+    const isOffered = (name: string): boolean => !keys.has(`certificate/${name}`) && !Object.hasOwn(reserved, name);
+    const choices = Object.entries(tls.certificateByName ?? {}).filter(([, name]) => isOffered(name));
     return {
       ...listener,
-      routes: routes.filter((route) => !keys.has(`host/${siteOf(route)}`)),
-      tls: tls && {
+      routes,
+      tls: {
         ...tls,
-        certificates: tls.certificates.filter(isShared),
+        certificates: tls.certificates.filter(isOffered),
         ...(tls.certificateByName && { certificateByName: Object.fromEntries(choices) }),
       },
     };

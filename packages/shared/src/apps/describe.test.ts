@@ -36,7 +36,11 @@ function takeOver(document: Document) {
   const { app } = described;
   expect(validateApp(app)).toMatchObject({ ok: true });
   const context = { nowMs: 0, mayShare: () => true, isIssued: () => true, ownerOfListener: () => undefined };
-  const resources = expandApp(app, choosePlacement(app, { ...document, ...context }), { keepsNames: true });
+  const resources = expandApp(
+    app,
+    choosePlacement(app, { ...document, ...context, ownOrders: document.certificates }),
+    { keepsNames: true },
+  );
   return { ...described, document: stored(replaceResources(document, resources, resources)) };
 }
 

@@ -89,8 +89,11 @@ function certificateOf({ certificates, settings }: Document, { listener: { tls }
     if (isPublicName(host) && hasSameSettings(order, settings?.acme ?? {})) return {};
     return { acme: { directory: directoryOf(order), ...shortSettings(order) } };
   }
-  const covering = presented.find((certificate) => covers(certificate, host));
-  return { certificate: tls.certificateByName?.[host] ?? covering?.name ?? tls.certificates[0] ?? null };
+  const covering = presented.find((item) => covers(item, host) && !Object.hasOwn(tls.reserved ?? {}, item.name));
+  return {
+    certificate:
+      tls.assigned?.[host]?.[0] ?? tls.certificateByName?.[host] ?? covering?.name ?? tls.certificates[0] ?? null,
+  };
 }
 
 function contentOf(document: Document, view: SiteView) {

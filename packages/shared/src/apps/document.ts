@@ -30,6 +30,8 @@ export interface Listener {
     readonly clientCa?: string | null;
     readonly clientAuth?: string;
     readonly certificateByName?: Readonly<Record<string, string>>;
+    readonly assigned?: Readonly<Record<string, readonly string[]>>;
+    readonly reserved?: Readonly<Record<string, 'apps' | 'removed'>>;
   } | null;
   readonly trustedProxies?: readonly string[];
   readonly proxyProtocol?: { readonly accept?: boolean; readonly trusted?: readonly string[] };

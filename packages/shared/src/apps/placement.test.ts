@@ -67,12 +67,6 @@ it.each([undefined, { challenge: 'dns-01' as const }])(
   },
 );
 
-it("uses the wildcard of another app only if it comes from the cluster's CA", () => {
-  const cluster = { certificates: [wildcard], mayShare: () => false, mayBorrow: () => true };
-  expect(place({}, cluster).ordered).toHaveLength(1);
-  expect(place({}, { ...cluster, settings: { acme: { directory: DIRECTORY } } }).ordered).toEqual([]);
-});
-
 it('defers the redirect only while HTTP serves a host whose certificate is not issued', () => {
   const isDeferred = (route: object, isIssued: boolean) =>
     place({}, { listeners: [{ ...web, routes: [route] }], isIssued: () => isIssued }).hosts[0]!.isRedirectDeferred;

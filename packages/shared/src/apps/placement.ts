@@ -1,17 +1,20 @@
 /** Makes the decisions about an app that depend on the cluster: its listeners, its certificates and when HTTP redirects. */
-import { coversHost } from '../route-order/index.ts';
+import { accessFilters } from '../route-order/index.ts';
 import { resolveListenerAddress } from '../schema/index.ts';
 import { type CertificateContext, chooseCertificate } from './certificates.ts';
 import { type Certificate, type Document, freeName, type Listener, namesOf } from './document.ts';
-import { hostOf, isConditional, isForHost } from './hosts.ts';
+import { isConditional, isForHost } from './hosts.ts';
 import { PlacementError } from './placement-error.ts';
 import { type App, DEFAULT_PORTS } from './schema.ts';
+import { viewOf } from './site-view.ts';
 
 export { PlacementError, type PlacementObstacle } from './placement-error.ts';
 
 type Scheme = 'http' | 'https';
 
-export interface Cluster extends CertificateContext, Pick<Document, 'steering'> {
+export interface Cluster extends CertificateContext, Pick<Document, 'listeners' | 'steering'> {
+  /** Whether the host has a certificate that it keeps until its new one is issued. */
+  readonly hasInterim?: (host: string, listener: string) => boolean;
   /** Returns the name of the app that has the listener to itself, if any. */
   readonly ownerOfListener: (listener: string) => string | undefined;
 }
@@ -24,7 +27,7 @@ export interface HostPlacement {
   readonly https: ListenerRef | null;
   /** The names of the certificates that `https` presents for the host. */
   readonly certificates: readonly string[];
-  /** True if HTTP keeps serving the host, because its certificate is not issued yet. */
+  /** True if HTTP serves the host, because its certificate is not issued yet. */
   readonly isRedirectDeferred: boolean;
 }
 
@@ -41,8 +44,9 @@ export interface Placement {
 /** Throws a `PlacementError` if the app does not fit. */
 export function choosePlacement(app: App, cluster: Cluster): Placement {
   const [ordered, warnings]: [Certificate[], string[]] = [[], []];
+  const context = { ...cluster, listener: offeringListener(app, cluster) };
   const choose = (host: string) => {
-    const choice = chooseCertificate(app, host, cluster, ordered);
+    const choice = chooseCertificate(app, host, context, ordered);
     if (choice.ordered !== null) ordered.push(choice.ordered);
     if (choice.warning !== undefined) warnings.push(choice.warning);
     return choice.presented;
@@ -58,27 +62,47 @@ export function choosePlacement(app: App, cluster: Cluster): Placement {
   const { httpPort = DEFAULT_PORTS.http, httpsPort = DEFAULT_PORTS.https } = app;
   const http = httpPort === null ? null : listenerOn('http', httpPort);
   const https = mainScheme === 'https' ? listenerOn('https', httpsPort) : null;
-  const plain = cluster.listeners.find(({ name }) => name === http?.name);
+  const [plain, secure] = [http, https].map((ref) => cluster.listeners.find(({ name }) => name === ref?.name));
   const hosts = choices.map(({ host, presented }): HostPlacement => {
     if (presented.length === 0 && http === null)
       throw new PlacementError('no-port', `${host} has neither a certificate nor a port for HTTP`);
     const isPending = presented.length > 0 && presented.every(({ name, acme }) => acme && !cluster.isIssued(name));
+    const lacksCertificate = isPending && cluster.hasInterim?.(host, https?.name ?? '') !== true;
     return {
       host,
       http,
       https: presented.length === 0 ? null : https,
       certificates: namesOf(presented),
-      isRedirectDeferred: isPending && plain !== undefined && servesPlainly(plain, host),
+      isRedirectDeferred: lacksCertificate && http !== null && mayServePlainly(app, host, { plain, secure }),
     };
   });
   return { hosts, ordered, warnings, ownListener: app.listener ? ((https ?? http)?.name ?? null) : null };
 }
 
-/** Whether requests for the host get anything but a redirect to HTTPS, also through a route for many hosts. */
-function servesPlainly({ routes }: Listener, host: string): boolean {
-  const matching = routes.filter((route) => isForHost(route, host) || coversHost(hostOf(route), host));
-  const main = matching.find((route) => !isConditional(route));
-  return main === undefined ? matching.some(({ pool }) => pool) : main.redirect?.scheme !== 'https';
+/** Returns the listener whose certificates the app can get. A port that it cannot use is reported only if it needs HTTPS. */
+function offeringListener(app: App, cluster: Cluster): Pick<Listener, 'tls'> | undefined {
+  if (app.listener) return app.listener;
+  try {
+    const { name } = sharedListener(app, 'https', app.httpsPort ?? DEFAULT_PORTS.https, cluster);
+    return cluster.listeners.find((listener) => listener.name === name);
+  } catch (error) {
+    if (error instanceof PlacementError) return undefined;
+    throw error;
+  }
+}
+
+/**
+ * Whether HTTP may serve a host that has no certificate yet. A redirect is never taken back. A new host with an access
+ * rule waits too, because passwords would be sent without TLS, and the rules of its HTTPS listener would not apply.
+ */
+function mayServePlainly(app: App, host: string, { plain, secure }: Record<'plain' | 'secure', Listener | undefined>) {
+  const own = plain?.routes.find((route) => isForHost(route, host) && !isConditional(route));
+  const main = own ?? (plain && viewOf(plain, host).main);
+  if (main?.redirect?.scheme === 'https') return false;
+  if (own !== undefined) return true;
+  const hasFilters = [app, ...(app.routes ?? []), secure ?? {}].some((item) => accessFilters(item).length > 0);
+  const restricts = Boolean(secure?.allow?.length || secure?.deny?.length || secure?.tls?.clientCa);
+  return !app.listener && !hasFilters && !restricts;
 }
 
 const refOf = ({ name, port, protocol }: ListenerRef): ListenerRef => ({ name, port, protocol });

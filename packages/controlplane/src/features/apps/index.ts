@@ -2,10 +2,12 @@
  * Apps: sites that are applied as units, and own their routes, pools and certificates. README.md describes the design.
  * @dependsOn acme, configuration, deployments, guards, health, providers, tokens
  */
+import { markAdmitted } from '../../host/admitted.ts';
 import type { Feature } from '../../node/feature.ts';
 import { findingOf } from '../../node/finding.ts';
 import { whileConfigured } from '../../node/while-configured.ts';
 import { configContext } from '../configuration/index.ts';
+import type { AppFollower } from './follow/follower.ts';
 import { providedRivals, takenHosts } from './gate/rivals.ts';
 import { hasAppItems } from './owners/owner-of.ts';
 import { unroutedHosts } from './resources/unrouted.ts';
@@ -15,8 +17,6 @@ export { ownerOfItem } from './owners/owner-of.ts';
 export { fileOfApp } from './resources/versions.ts';
 export { Holdings, type ItemKind } from './scope/holdings.ts';
 export { checkBackend } from './scope/scope-backend.ts';
-
-const RETIRE_EVERY_MS = 5_000;
 
 export const apps: Feature = (services) => ({
   routes: (app) => appRoutes(app, configContext(services), services.settings),
@@ -30,16 +30,17 @@ export const apps: Feature = (services) => ({
   },
   attach(member) {
     const { host } = member;
-    let nextMs = 0;
-    const run = async (): Promise<void> => {
-      if (performance.now() < nextMs) return;
-      nextMs = performance.now() + RETIRE_EVERY_MS;
-      const draft = (await import('./retire.ts')).retirement(host.state);
-      if (draft !== null) await host.proposeOwn(draft);
-    };
     return whileConfigured(member, {
       when: ({ appClaims, certificates }) => appClaims.size > 0 && certificates.size > 0,
-      start: () => ({ leaderTasks: [{ run }] }),
+      start() {
+        let follower: AppFollower | undefined;
+        const run = async (): Promise<void> => {
+          follower ??= new (await import('./follow/follower.ts')).AppFollower(services.settings);
+          const update = follower.next(host.state);
+          if (update !== null) await host.proposeOwn(markAdmitted(update));
+        };
+        return { leaderTasks: [{ run }] };
+      },
     });
   },
   clusterFindings: (state) => [

@@ -10,10 +10,19 @@ import { currentDeployments } from '../deployments/index.ts';
 import { type DeploymentRow, viewOf } from '../deployments/state/index.ts';
 import { type NodePorts, urlOf } from './resources/client-ports.ts';
 import { isClosed } from './resources/maintenance.ts';
-import { byOrigin, type LiveRoutes, originsOfApp, readSite, routesOfApps } from './resources/site.ts';
+import { pendingOf } from './resources/offers.ts';
+import { byOrigin, type LiveRoutes, mapValues, originsOfApp, readSite, routesOfApps } from './resources/site.ts';
 import { currentVersion, keyOf, liveApps, namesIn } from './state/rows.ts';
 import type { AppRow } from './state/tables.ts';
-import { appOf, editsOfApp, existingApp, provenanceOf, readLiveApp, versionOfApps } from './resources/versions.ts';
+import {
+  appOf,
+  editsOfApp,
+  existingApp,
+  expansionOf,
+  provenanceOf,
+  readLiveApp,
+  versionOfApps,
+} from './resources/versions.ts';
 
 /** Comparing an app with its resources takes most of the time of a list, and rows are immutable. */
 const comparisons = new DigestCache<boolean>();
@@ -91,6 +100,7 @@ export function describeApp(state: ReadonlyState, name: string, node: NodePorts)
   const row = existingApp(state, name);
   const routes = routesOfApps(state, [row]);
   const app = appOf(currentVersion(row));
+  const { held } = expansionOf(currentVersion(row));
   const accepted = row.versions.filter(({ undoneRevision }) => undoneRevision === undefined);
   return {
     ...summaryOf(state, row, { routes, node, deployments: currentDeployments(state) }),
@@ -98,5 +108,7 @@ export function describeApp(state: ReadonlyState, name: string, node: NodePorts)
     edits: liveEdits(state, routes, row),
     versions: accepted.map(({ revision, at, author }) => ({ revision, at, author })),
     version: versionOfApps(state, [{ app }]),
+    ...pendingOf(state, row),
+    ...(held && { keptCertificates: mapValues(held, (names) => [...names]) }),
   };
 }

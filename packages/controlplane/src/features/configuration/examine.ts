@@ -8,6 +8,7 @@ import {
   type ConfigDiff,
   type ErrorDetail,
   FlotillaError,
+  isSame,
   type StoredListener,
   type WriteResponse,
 } from '@flotilla/shared';
@@ -25,6 +26,7 @@ import { refusePlannedDnsErrors } from './dns-errors.ts';
 import { type MayLift, refuseOpeningDraft, refuseOpeningPlan } from './opened-paths.ts';
 import { accessWarnings } from './route-warnings.ts';
 import { isEmptyPlan } from './state/config-plan.ts';
+import { withoutAssignments } from './state/assignments.ts';
 import { type Delta, type DeltaRows, planDelta } from './state/delta.ts';
 import { diffConfig } from './state/diff.ts';
 import { EMPTY_DOCUMENT } from './state/item-relations.ts';
@@ -178,7 +180,12 @@ function diffOfPlan(
     if (!row.tls || !other?.tls) return { ...row, routes };
     const common = new Set(row.tls === other.tls ? [] : other.tls.certificates);
     const certificates = row.tls === other.tls ? [] : row.tls.certificates.filter((name) => !common.has(name));
-    return { ...row, routes, tls: { ...row.tls, certificates } };
+    // The entries of other hosts and certificates are left out, because the caller may be a team.
+    const assigned = Object.entries(row.tls.assigned ?? {}).filter(
+      ([host, names]) => !isSame(names, other.tls?.assigned?.[host]),
+    );
+    const tls = { ...withoutAssignments(row.tls), certificates, assigned: Object.fromEntries(assigned) };
+    return { ...row, routes, tls };
   };
   const documentOf = (state: ReadonlyState, other: ReadonlyState): Config => ({
     ...EMPTY_DOCUMENT,

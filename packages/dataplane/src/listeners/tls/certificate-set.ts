@@ -4,14 +4,21 @@
  * Exact names are preferred over single-label wildcards, each in configuration order. Currently valid certificates are
  * preferred over all others. The best one of each key algorithm is offered to OpenSSL, which selects one that the
  * client supports.
+ *
+ * A host that has certificates assigned gets those. A reserved certificate is presented for no other site.
  */
 import type { TlsSettings } from '@flotilla/native';
+import { isWholeSite, type ListenerSpec, type ListenerTls, requestSet } from '@flotilla/shared';
 import type { Certificate, Certificates } from '../../routing/certificate-store.ts';
 import { TLS_CONTEXTS_MAX_COUNT } from '../limits.ts';
 import { TlsAcceptor } from './tls-acceptor.ts';
 
 /** The object identifier of rsaEncryption. */
 const RSA = '2a864886f70d010101';
+
+type Selection = Pick<ListenerTls, 'certificates' | 'certificateByName' | 'assigned' | 'reserved'>;
+
+const wildcardOf = (name: string): string => `*${name.slice(Math.max(name.indexOf('.'), 0))}`;
 
 export class CertificateSet {
   readonly #settings: TlsSettings;
@@ -24,16 +31,21 @@ export class CertificateSet {
   /** Filled on first use: indexing thousands of names at once would stall traffic. */
   readonly #positions = new Map<string, number>();
   #store: Certificates | null = null;
-  #byName: Readonly<Record<string, string>> | undefined;
+  #tls: Selection = { certificates: [] };
+  #routes: ListenerSpec['routes'] = [];
+  /** The hosts that have a route for all their requests. Filled on first use. */
+  #sites: ReadonlySet<string> | null = null;
 
   constructor(settings: TlsSettings) {
     this.#settings = settings;
   }
 
-  /** `byName` maps server names to certificates, in place of the names in the certificates. */
-  update(names: readonly string[], store: Certificates, byName?: Readonly<Record<string, string>>): void {
-    this.#byName = byName;
+  update(tls: Selection, store: Certificates, routes: ListenerSpec['routes']): void {
+    const names = tls.certificates;
+    this.#tls = tls;
     this.#store = store;
+    if (routes !== this.#routes) this.#sites = null;
+    this.#routes = routes;
     if (names === this.#names) return;
     this.#names = names;
     this.#positions.clear();
@@ -63,6 +75,14 @@ export class CertificateSet {
     return serverName === '' ? undefined : this.#choose(serverName.replace(/\.$/, ''), Date.now())[0];
   }
 
+  /** Whether the default certificate must not be presented, because clients would accept it for another site than its own. */
+  withholds(fallback: Certificate | null, serverName: string): boolean {
+    if (fallback === null || serverName === '' || !this.#isReserved(fallback)) return false;
+    const name = serverName.replace(/\.$/, '');
+    const covers = fallback.facts?.dnsNames.some((item) => item === name || item === wildcardOf(name)) === true;
+    return covers && this.certificateFor(name) === undefined;
+  }
+
   /** Frees the cached contexts. */
   clear(): void {
     for (const key of this.#cache.keys()) this.#evict(key);
@@ -74,9 +94,41 @@ export class CertificateSet {
   }
 
   #choose(name: string, nowMs: number): Certificate[] {
+    const assigned = this.#assigned(name);
+    if (assigned.length > 0) return this.#best(assigned, [], nowMs);
     const exact = this.#listed(name);
-    const candidates = [...exact, ...this.#listed(`*${name.slice(Math.max(name.indexOf('.'), 0))}`)];
-    if (candidates.length <= 1 || this.#byName !== undefined) return candidates.slice(0, 1);
+    const all = [...exact, ...this.#listed(wildcardOf(name))];
+    const offered = all.filter((certificate) => !this.#isReserved(certificate));
+    // A name that only a default route serves belongs to no site, so any certificate for it will do.
+    const isFree = offered.length === 0 && all.length > 0 && !this.#isSite(name) && !this.#isSite(wildcardOf(name));
+    const candidates = isFree ? all : offered;
+    return this.#tls.certificateByName === undefined ? this.#best(candidates, exact, nowMs) : candidates.slice(0, 1);
+  }
+
+  /** Returns those that are issued. A site below a wildcard does not get the certificates of that wildcard. */
+  #assigned(name: string): Certificate[] {
+    const { assigned } = this.#tls;
+    if (assigned === undefined) return [];
+    const host = [name, wildcardOf(name)].find((item) => Object.hasOwn(assigned, item));
+    if (host === undefined || (host !== name && this.#isSite(name))) return [];
+    return (assigned[host] ?? [])
+      .flatMap((item) => this.#store?.get(item) ?? [])
+      .filter((certificate) => certificate.certPem !== '' && this.#positionOf(certificate.name) >= 0);
+  }
+
+  #isReserved({ name }: Certificate): boolean {
+    return this.#tls.reserved !== undefined && Object.hasOwn(this.#tls.reserved, name);
+  }
+
+  #isSite(host: string): boolean {
+    this.#sites ??= new Set(
+      this.#routes.map(({ match }) => requestSet(match)).flatMap((set) => (isWholeSite(set) ? set.host : [])),
+    );
+    return this.#sites.has(host);
+  }
+
+  #best(candidates: Certificate[], exact: readonly Certificate[], nowMs: number): Certificate[] {
+    if (candidates.length <= 1) return candidates;
     const valid = candidates.filter(({ facts }) => facts && facts.notBeforeMs <= nowMs && nowMs <= facts.notAfterMs);
     const byAlgorithm = Map.groupBy(valid.length > 0 ? valid : candidates, ({ facts }) => facts?.keyAlgorithm);
     const chosen = Array.from(byAlgorithm.values(), ([best]) => best as Certificate);
@@ -92,8 +144,9 @@ export class CertificateSet {
   }
 
   #forHost(host: string): readonly Certificate[] {
-    if (this.#byName === undefined) return this.#store?.forHost(host) ?? [];
-    const certificate = Object.hasOwn(this.#byName, host) ? this.#store?.get(this.#byName[host] ?? null) : undefined;
+    const byName = this.#tls.certificateByName;
+    if (byName === undefined) return this.#store?.forHost(host) ?? [];
+    const certificate = Object.hasOwn(byName, host) ? this.#store?.get(byName[host] ?? null) : undefined;
     return certificate === undefined || certificate.certPem === '' ? [] : [certificate];
   }
 

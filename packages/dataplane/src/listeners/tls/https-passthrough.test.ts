@@ -69,6 +69,26 @@ test('chooses certificates only by certificateByName if it is set', async () => 
   expect(subjects).toEqual(['two', 'three', 'one', 'one']);
 });
 
+test('presents a reserved certificate to the hosts to which it is assigned, and to no other site', async () => {
+  const authority = await TestAuthority.create();
+  const wildcards = ['own', 'offered'].map(async (name) => ({ name, ...(await authority.issue(name, ['*.x.test'])) }));
+  proxy.certificates = [...proxy.certificates, ...(await Promise.all(wildcards))];
+  const routes = ['a.x.test', 'b.x.test', '*.x.test'].map((host) => ({ ...TERMINATED, match: { host } }));
+  const subjectsWith = async (certificates: string[], host: string, given = routes) => {
+    await apply({ tls: { certificates, assigned: { [host]: ['own'] }, reserved: { own: 'apps' } }, routes: given });
+    const subjectOf = (label: string) =>
+      dial(`${label}.x.test`).then(
+        ({ subject }) => subject,
+        () => 'refused',
+      );
+    return Promise.all(['a', 'b', 'c'].map(subjectOf));
+  };
+  expect(await subjectsWith(['offered', 'own'], 'a.x.test')).toEqual(['own', 'offered', 'offered']);
+  expect(await subjectsWith(['own', 'offered'], '*.x.test')).toEqual(['offered', 'offered', 'own']);
+  expect(await subjectsWith(['own'], 'a.x.test')).toEqual(['own', 'refused', 'refused']);
+  expect(await subjectsWith(['one', 'own'], 'a.x.test', routes.slice(0, 2))).toEqual(['own', 'one', 'own']);
+});
+
 test('answers a pending challenge for a name that is passed through, and passes other validations on', async () => {
   const secure = createServer({ cert: own.certPem, key: own.keyPem });
   proxy.addPool('app', (await startStreamBackend('hello', { secure })).port);

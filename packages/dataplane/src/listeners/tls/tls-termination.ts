@@ -107,7 +107,7 @@ export class TlsTermination {
       }
       return `invalid TLS settings: ${errorText(error)}`;
     }
-    this.#updateSet = (set) => set.update(tls.certificates, certificates, tls.certificateByName);
+    this.#updateSet = (set) => set.update(tls, certificates, spec.routes);
     this.#freeHostContexts((name) => certificates.get(name) === undefined);
     for (const current of [this.#current, ...this.#byHostCa.values()]) if (current) this.#updateSet(current.set);
     return '';
@@ -182,7 +182,8 @@ export class TlsTermination {
   /** Returns the certificate that a client gets for a server name, and what is wrong with it. */
   inspect(serverName: string): Pick<FailedHandshake, 'certificate' | 'fault'> {
     const certificate = this.#current?.set.certificateFor(serverName) ?? this.#current?.fallback;
-    if (!certificate) return { certificate: '', fault: 'missing' };
+    if (!certificate || this.#current?.set.withholds(certificate, serverName))
+      return { certificate: '', fault: 'missing' };
     return { certificate: certificate.name, fault: faultOf(certificate, serverName.replace(/\.$/, '')) };
   }
 
@@ -210,7 +211,7 @@ export class TlsTermination {
       isCheck = challenge !== undefined || hello.isVisit === true;
       if (challenge !== undefined) return answerTlsChallenge(socket, challenge, CIPHERS);
       const current = this.#current;
-      if (current === null) return void socket.destroy();
+      if (current === null || current.set.withholds(current.fallback, serverName)) return void socket.destroy();
       const chosen = this.#withHostCa(current, hostCa(serverName));
       const ticketKey = this.#tickets.keyFor(ticket, chosen.settings, Date.now());
       const acceptor = acceptorFor(chosen, serverName);

@@ -29,9 +29,25 @@ import { RouteSchema } from '../routes/route.ts';
 
 const ALPN_MAX_COUNT = 16;
 const NAME_MAX_CHARS = 63;
+const ASSIGNED_MAX_COUNT = 128;
+
+/** The keys are hosts, or the names of certificates. */
+const mapOf = <T>(value: object, description: string) =>
+  Type.Unsafe<Record<string, T>>({
+    type: 'object',
+    patternProperties: { '^[a-z0-9_.*:\\[\\]-]{1,255}$': value },
+    additionalProperties: false,
+    maxProperties: ROUTES_MAX_COUNT,
+    description,
+  });
 
 const cidrs = (description: string, maxItems = CIDRS_MAX_COUNT) =>
   Type.Array(Type.String({ maxLength: 64 }), { maxItems, description });
+
+export const AssignedCertificatesSchema = mapOf<readonly string[]>(
+  { type: 'array', items: { type: 'string', maxLength: NAME_MAX_CHARS }, maxItems: ASSIGNED_MAX_COUNT },
+  'Maintained by the cluster, and left out of a cluster file. Maps hosts to the entries of `certificates` that they get in place of the choice by name.',
+);
 
 export const ListenerTlsSchema = closed(
   {
@@ -83,6 +99,14 @@ export const ListenerTlsSchema = closed(
         description:
           'The protocols that a `tcp` listener offers through ALPN, such as `postgresql` or `mqtt`, in order of preference. Without any, the protocols that a client offers are ignored. Clients that offer only others are refused. With `upstream.tls`, the selected protocol is offered to the backend.',
       }),
+    ),
+    assigned: sparse(12, AssignedCertificatesSchema),
+    reserved: sparse(
+      12,
+      mapOf<'apps' | 'removed'>(
+        { type: 'string', enum: ['apps', 'removed'] },
+        'Maintained by the cluster, and left out of a cluster file. The entries of `certificates` that a site gets only through `assigned`: `apps` have added them, or they were `removed` from the cluster file and await their successors.',
+      ),
     ),
   },
   'TLS termination settings. They are required for `https` listeners, optional for `tcp` listeners, and not allowed for others. Renegotiation is refused, and so is a ClientHello above 64 KiB.',

@@ -4,7 +4,17 @@ import { NGINX_VARIABLES, parseTemplate } from '../../http/index.ts';
 import { UNIT_ADVICE } from '../../remedies/index.ts';
 
 /** These hold arbitrary keys, or text that is only compared. */
-const UNCHECKED = new Set(['backends', 'config', 'certificateByName', 'claims', 'header', 'query', 'cookie']);
+const UNCHECKED = new Set([
+  'backends',
+  'config',
+  'certificateByName',
+  'assigned',
+  'reserved',
+  'claims',
+  'header',
+  'query',
+  'cookie',
+]);
 const HEADER_MAP = /\.(set|setIfAbsent|append|respond\.headers)$/;
 
 /** Durations that are usually many seconds long, and those for which a fraction of a second is common. */

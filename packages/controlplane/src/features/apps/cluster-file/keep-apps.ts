@@ -1,32 +1,13 @@
 /** Puts the hosts of apps that a whole-cluster document does not mention back into it, with everything that they need. */
-import {
-  type Config,
-  type ErrorDetail,
-  interleave,
-  isSame,
-  KIND_OF,
-  type ListName,
-  type StoredListener,
-} from '@flotilla/shared';
-import {
-  freeName,
-  isBareListener,
-  type Listener,
-  partsByKey,
-  replaceRoutes,
-  type Route,
-  servesHttp,
-  siteOf,
-  wildcardOf,
-} from '@flotilla/shared/apps';
-import { ListenerSchema, NEWEST_LEVEL, RouteSchema, validateConfig } from '@flotilla/shared/schema';
+import { type Config, type ErrorDetail, interleave, KIND_OF, type ListName } from '@flotilla/shared';
+import { isBareListener, type Listener, partsByKey, type Route, servesHttp, siteOf } from '@flotilla/shared/apps';
+import { NEWEST_LEVEL, validateConfig } from '@flotilla/shared/schema';
 import { omitDefaults } from '@flotilla/shared/yaml';
 import type { ReadonlyState } from '../../../state-machine/index.ts';
 import { ALL_KEPT, type KeptApps } from '../../configuration/index.ts';
 import {
   certificateReferences,
   KINDS,
-  listenerReferences,
   poolReferences,
   readItem,
   redactItem,
@@ -36,8 +17,8 @@ import {
 } from '../../configuration/state/index.ts';
 import { refuseReplacedItems } from '../owners/documents.ts';
 import { storedForApps } from '../owners/owner-of.ts';
-import { CertificateChoice, positionOn, serverNames } from '../resources/certificate-choice.ts';
-import { type Origin, readRoutes } from '../resources/site.ts';
+import { placeOrigins } from './place-origins.ts';
+import { readRoutes } from '../resources/site.ts';
 import { appsDigest, keyOf, liveApps, namesIn } from '../state/rows.ts';
 import type { AppRow } from '../state/tables.ts';
 
@@ -80,7 +61,7 @@ export function keepApps(state: ReadonlyState, document: unknown, upcoming = NOT
   const origins = [...readRoutes(state, hosts).values()].flat();
   const placed = placeOrigins(
     state,
-    { given, config },
+    { listeners: given.listeners ?? [], config },
     Map.groupBy(origins, ({ listener }) => listener.name),
   );
   const owned = (list: 'pools' | 'certificates') =>
@@ -129,123 +110,6 @@ export function keepApps(state: ReadonlyState, document: unknown, upcoming = NOT
       ...shared.map(({ list, name }) => `${list}.${name}`),
     ],
   };
-}
-
-/**
- * A listener of the document gets the routes if it has the same sockets, or the same name. Otherwise the stored listener
- * stays with all its settings, because they may restrict access.
- */
-function placeOrigins(
-  state: ReadonlyState,
-  { given, config }: { given: Given; config: Config },
-  byListener: ReadonlyMap<string, readonly Origin[]>,
-) {
-  const listeners = [...(given.listeners ?? [])];
-  const [kept, needed]: [string[], Pick<Reference, 'list' | 'name'>[]] = [[], []];
-  const sockets = ({ port, protocol, addresses = [] }: StoredListener): string => [port, protocol, ...addresses].join();
-  const stored = (state.order.get('listeners') ?? []).flatMap((name) => state.listeners.get(name) ?? []);
-  const ownRows = stored.filter(({ name }) => state.appClaims.has(keyOf('listener', name)));
-  for (const row of stored.filter(({ name }) => byListener.has(name))) {
-    const origins = byListener.get(row.name) ?? [];
-    const tests = [
-      (item: StoredListener) => sockets(item) === sockets(row),
-      (item: StoredListener) => item.name === row.name && item.protocol === row.protocol,
-    ];
-    const at = ownRows.includes(row)
-      ? undefined
-      : tests.map((test) => config.listeners.findIndex(test)).find((found) => found !== -1);
-    const certificates = neededCertificates(state, config, { row, origins, target: config.listeners[at ?? -1] });
-    needed.push(...certificates.map((name) => ({ list: 'certificates' as const, name })));
-    if (at !== undefined) {
-      listeners[at] = withOrigins(listeners[at] ?? {}, { row, origins, certificates, shaped: config.listeners[at] });
-      continue;
-    }
-    const name = freeName(
-      row.name,
-      listeners.flatMap((item) => item.name ?? []),
-    );
-    const isTaken = listeners.some((item) => item.name === row.name);
-    const entries = Object.entries(row.tls?.certificateByName ?? {}).filter(([, item]) => certificates.includes(item));
-    const tls = row.tls && {
-      ...row.tls,
-      certificates: [],
-      ...(row.tls.certificateByName && { certificateByName: Object.fromEntries(entries) }),
-    };
-    const settings = omitDefaults(ListenerSchema, {
-      ...row,
-      name: isTaken ? name : row.name,
-      tls,
-      routes: [],
-    }) as Listener;
-    listeners.push(withOrigins(settings, { row, origins, certificates }));
-    needed.push(...listenerReferences(row));
-    if (!ownRows.includes(row)) kept.push(`listeners.${row.name}`);
-  }
-  return { listeners, kept, needed };
-}
-
-interface Insertion {
-  readonly row: StoredListener;
-  readonly origins: readonly Origin[];
-  readonly certificates: readonly string[];
-  readonly shaped?: StoredListener | undefined;
-}
-
-function withOrigins(
-  listener: Partial<Listener>,
-  { row, origins, certificates, shaped }: Insertion,
-): Partial<Listener> {
-  const short = (route: Route) => omitDefaults(RouteSchema, route) as Route;
-  const own = listener.routes ?? [];
-  const hosts = new Set(origins.map(({ host }) => host));
-  const others = row.routes.filter((route) => !hosts.has(siteOf(route)));
-  // If the other routes are still those of the cluster, so is the order, and an unchanged document changes nothing.
-  const isAsStored =
-    own.length === (shaped?.routes.length ?? 0) &&
-    isSame(
-      others.map(({ match }) => match),
-      (shaped?.routes ?? []).map(({ match }) => match),
-    );
-  const rest = own.values();
-  const routes = isAsStored
-    ? row.routes.map((route) => (hosts.has(siteOf(route)) ? short(route) : (rest.next().value as Route)))
-    : replaceRoutes(own, new Map(origins.map(({ host, routes: stored }) => [host, stored.map(short)])));
-  if (row.tls === null) return { ...listener, routes };
-  const listed = listener.tls?.certificates ?? [];
-  const all = [...new Set([...listed, ...certificates])];
-  const positions = listed.map((name) => positionOn(row, name));
-  const isInOrder = positions.every((position, at) => position > (positions[at - 1] ?? -1));
-  const byName = listener.tls?.certificateByName;
-  const choice = new Map(
-    Object.entries(row.tls.certificateByName ?? {}).filter(([host, name]) => hosts.has(host) && all.includes(name)),
-  );
-  const tls = {
-    ...listener.tls,
-    certificates: isInOrder ? all.toSorted((a, b) => positionOn(row, a) - positionOn(row, b)) : all,
-    ...(byName && { certificateByName: { ...Object.fromEntries(choice), ...byName } }),
-  };
-  return { ...listener, tls, routes };
-}
-
-/** Returns the listener's certificates that belong to the apps, and the shared ones that the document does not replace. */
-function neededCertificates(
-  state: ReadonlyState,
-  config: Config,
-  { row, origins, target }: Pick<Insertion, 'row' | 'origins'> & { target: StoredListener | undefined },
-): string[] {
-  if (row.tls === null) return [];
-  const listed = new Set(target?.tls?.certificates);
-  const covered = new Set(config.certificates.flatMap((item) => (listed.has(item.name) ? serverNames(item) : [])));
-  const choice = new CertificateChoice(state);
-  const owners = new Set(origins.map(({ host }) => state.appClaims.get(keyOf('host', host))));
-  const shared = origins.flatMap(({ host }) => {
-    if (covered.has(host) || covered.has(wildcardOf(host))) return [];
-    return choice.chosen(row.name, host) ?? (listed.size === 0 ? (row.tls?.certificates[0] ?? []) : []);
-  });
-  const wanted = new Set(shared);
-  const isOwned = (name: string): boolean => owners.has(state.appClaims.get(keyOf('certificate', name)) ?? '');
-  const isOwnListener = state.appClaims.has(keyOf('listener', row.name));
-  return row.tls.certificates.filter((name) => isOwnListener || wanted.has(name) || isOwned(name));
 }
 
 /** Returns the stored items that the document lacks, including those that they refer to, in their stored order. */

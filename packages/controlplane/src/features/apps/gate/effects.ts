@@ -18,9 +18,11 @@ import {
   stateAfter,
   type StoredRoute,
   virtualAddressesOf,
+  withoutAssignments,
 } from '../../configuration/state/index.ts';
 import { CertificateChoice, serverNames } from '../resources/certificate-choice.ts';
 import { HostViews, listenerAt, listenersOn, OTHER_ADDRESSES, serverOf } from '../resources/host-views.ts';
+import { ownerOfItem } from '../owners/owner-of.ts';
 import { LOSSES, type Visit } from './losses.ts';
 import { originName, readPool } from '../resources/site.ts';
 import { keyOf, type KeyKind, namesIn } from '../state/rows.ts';
@@ -43,9 +45,15 @@ interface Socket {
 /** The clock of a CA may be this far ahead. */
 const CLOCK_SKEW_MS = 60_000;
 
+const NO_TLS = { certificates: [], certificateByName: undefined };
+
 function changedSettings(before: StoredListener, after: StoredListener): string[] {
   const [old = {}, next = {}] = [before, after].map((row): Record<string, unknown> => {
-    const { certificates: _certificates, certificateByName: _byName, ...tls } = row.tls ?? {};
+    const {
+      certificates: _certificates,
+      certificateByName: _byName,
+      ...tls
+    } = row.tls ? withoutAssignments(row.tls) : NO_TLS;
     return { ...row, name: '', addresses: [], routes: [], tls };
   });
   return Object.keys({ ...old, ...next }).filter((field) => !isSame(old[field], next[field]));
@@ -55,6 +63,11 @@ function changedItems<T>(before: readonly T[], after: readonly T[]): T[] {
   const { at, removedCount, added } = spliceBetween(before, after);
   return [...before.slice(at, at + removedCount), ...added];
 }
+
+type Entries = Readonly<Record<string, unknown>>;
+
+const changedKeys = (before: Entries = {}, after: Entries = {}): string[] =>
+  before === after ? [] : Object.keys({ ...before, ...after }).filter((key) => !isSame(before[key], after[key]));
 
 class Comparison {
   readonly #before: ReadonlyState;
@@ -111,10 +124,10 @@ class Comparison {
   /** Returns the hosts whose visitors may notice a difference. It may include hosts of no app. */
   #hostsOn({ before, after }: Socket): string[] {
     const [oldTls, newTls] = [before?.tls, after?.tls];
-    const [oldMap = {}, newMap = {}] = [oldTls?.certificateByName, newTls?.certificateByName];
     const certificates = [
       ...Object.keys(this.#plan.certificates),
       ...changedItems(oldTls?.certificates ?? [], newTls?.certificates ?? []),
+      ...changedKeys(oldTls?.reserved, newTls?.reserved),
     ];
     const isSameListener =
       before === undefined ||
@@ -128,7 +141,8 @@ class Comparison {
       ...(oldTls ? certificates : []).flatMap((name) =>
         [this.#before, this.#after].flatMap((state) => serverNames(state.certificates.get(name))),
       ),
-      ...Object.keys({ ...oldMap, ...newMap }).filter((host) => oldMap[host] !== newMap[host]),
+      ...changedKeys(oldTls?.certificateByName, newTls?.certificateByName),
+      ...changedKeys(oldTls?.assigned, newTls?.assigned),
     ]);
     if (!sites.values().some((site) => site.startsWith('*'))) return [...sites];
     this.#allHosts ??= namesIn(this.#before.appClaims.keys(), 'host');
@@ -165,8 +179,14 @@ class Comparison {
       } else if (after?.protocol !== before.protocol || newRoutes.length === 0)
         yield effect(before, 'is no longer served', true);
       else {
+        const visits = this.#visits(
+          host,
+          { listener: before, routes: oldRoutes },
+          { listener: after, routes: newRoutes },
+        );
         const change = {
-          ...this.#visits(host, { listener: before, routes: oldRoutes }, { listener: after, routes: newRoutes }),
+          ...visits,
+          hasOwnCertificate: ownerOfItem(this.#before, keyOf('certificate', visits.after.certificate)).kind === 'app',
           own: oldRoutes.filter(isForSite),
           isListed: site === host,
           hasOwnListener: this.#ownerOf('listener', before.name) === app,
@@ -190,7 +210,8 @@ class Comparison {
       const names = serverNames(state.certificates.get(certificate));
       const isInDate = notBeforeMs <= Date.now() + CLOCK_SKEW_MS && Date.now() <= notAfterMs;
       const hasValidCertificate = isInDate && (names.includes(host) || names.includes(wildcardOf(host)));
-      return { ...side, certificate, hasValidCertificate };
+      const issued = { acme: state.certificates.get(certificate)?.acme ?? null, chain: pemOf(certificate) };
+      return { ...side, certificate, hasValidCertificate, issued };
     }) as [Visit, Visit];
     return { before, after };
   }

@@ -1,16 +1,19 @@
 /** Refuses a write by which an app that it does not name would lose something. Every write of the configuration passes here. */
 import { type AffectedApp, isObject } from '@flotilla/shared';
-import { siteOf } from '@flotilla/shared/apps';
+import { routesByHost, siteOf } from '@flotilla/shared/apps';
 import type { ReadonlyState } from '../../../state-machine/index.ts';
 import type { Intention } from '../../configuration/index.ts';
 import {
   type ConfigCommand,
+  type ConfigPlan,
   type DeltaRows,
   planConfigCommand,
   routesWithKey,
 } from '../../configuration/state/index.ts';
 import { refuseConflicts } from '../planning/batch.ts';
 import { type Effect, effectsOf } from './effects.ts';
+import { effectsOfOffers, LOSES_HTTPS } from './offer-effects.ts';
+import type { Origin } from '../resources/site.ts';
 import type { Proposal } from '../planning/proposal.ts';
 import { keyOf, namesIn } from '../state/rows.ts';
 import type { Target } from '../planning/target.ts';
@@ -39,8 +42,13 @@ export function judgeCommand(state: ReadonlyState, command: ConfigCommand, inten
   if (!planned.ok) return [];
   const named = keysOfRoute(state, command).flatMap((key) => state.appClaims.get(key) ?? []);
   const isForAll = command.type === 'config.rollback';
-  return affectedBy(effectsOf(state, planned.plan, new Set(named)), isForAll ? '*' : intention.changeApps);
+  return affectedBy(effectsOfCluster(state, planned.plan, new Set(named)), isForAll ? '*' : intention.changeApps);
 }
+
+const effectsOfCluster = (state: ReadonlyState, plan: ConfigPlan, named: ReadonlySet<string>): Effect[] => [
+  ...effectsOf(state, plan, named),
+  ...effectsOfOffers(state, plan, named),
+];
 
 /** The write of a route names an app if it has the name of one of the app's routes, or forwards to one of its pools. */
 function keysOfRoute(state: ReadonlyState, command: ConfigCommand): string[] {
@@ -60,7 +68,29 @@ export function effectsOfProposal(state: ReadonlyState, proposal: Proposal, rows
   const isChanged = (at: number): boolean => document !== undefined || apps[at]?.change !== 'unchanged';
   const named = targets.filter((target, at) => isChanged(at) && (restores !== undefined || isSameSite(target)));
   const names = named.flatMap(({ app, previous }) => previous?.name ?? app.app);
-  return planned.ok ? effectsOf(state, planned.plan, new Set(names)) : [];
+  if (!planned.ok) return [];
+  const ofOthers = (document === undefined ? effectsOf : effectsOfCluster)(state, planned.plan, new Set(names));
+  return [...ofOthers, ...(restores === undefined ? downgrades(state, targets) : [])];
+}
+
+/** A host that has HTTPS loses it without a decision only if its file has `plainHttp`. */
+function downgrades(state: ReadonlyState, targets: readonly Target[]): Effect[] {
+  const isSecure = ({ listener }: Origin): boolean => listener.protocol === 'https';
+  const plain = targets.flatMap(({ app, origins, owns }) =>
+    app.hosts
+      .filter(
+        (host) => owns !== null && !app.plainHttp && !origins.some((item) => item.host === host && isSecure(item)),
+      )
+      .map((host) => ({ app: app.app, host })),
+  );
+  const listeners = Array.from(state.listeners.entries(), ([, row]) => row).filter(({ tls }) => tls);
+  const hosts = new Set(plain.map(({ host }) => host));
+  const secure = new Set(
+    hosts.size === 0 ? [] : listeners.flatMap(({ routes }) => [...routesByHost(routes, hosts).keys()]),
+  );
+  return plain
+    .filter(({ host }) => secure.has(host))
+    .map(({ app, host }) => ({ app, host, isLoss: true, text: `${host} ${LOSES_HTTPS}; name one, or set plainHttp` }));
 }
 
 /** A file that has none of the app's hosts is more likely a copy, or the file of another team with the same name. */

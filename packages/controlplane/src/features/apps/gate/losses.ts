@@ -12,6 +12,7 @@ import {
 } from '@flotilla/shared';
 import { isConditional } from '@flotilla/shared/apps';
 import type { StoredRoute } from '../../configuration/state/index.ts';
+import { hasSameAuthority, type Issued } from './authorities.ts';
 
 /** What the visitors of one name get at one address and port. */
 export interface Visit {
@@ -21,6 +22,7 @@ export interface Visit {
   /** Empty if none is presented. */
   readonly certificate: string;
   readonly hasValidCertificate: boolean;
+  readonly issued: Issued;
 }
 
 interface Change {
@@ -31,9 +33,11 @@ interface Change {
   /** False for a name that the app only gets through its wildcard. */
   readonly isListed: boolean;
   readonly hasOwnListener: boolean;
+  /** Whether the certificate of `after` belongs to an app, whose team decides on its CA. */
+  readonly hasOwnCertificate: boolean;
 }
 
-/** `effects.ts` finds the fourth loss, a host that is not served at all. */
+/** `effects.ts` finds one more loss, a host that is not served at all. */
 export const LOSSES: Readonly<Record<string, (change: Change) => boolean>> = {
   'loses a route': ({ before, after, own, isListed }) =>
     isListed && own.some((route) => isReached(route, before.routes) && !isReached(route, after.routes)),
@@ -42,7 +46,20 @@ export const LOSSES: Readonly<Record<string, (change: Change) => boolean>> = {
     (hasOwnListener && !accessRules(before.listener).isSubsetOf(accessRules(after.listener))),
   'loses its valid certificate': ({ before, after, own }) =>
     before.hasValidCertificate && !after.hasValidCertificate && own.some((route) => after.routes.some(isLike(route))),
+  'gets a certificate from another CA': ({ before, after, isListed, hasOwnCertificate }) =>
+    isListed &&
+    !hasOwnCertificate &&
+    before.hasValidCertificate &&
+    after.hasValidCertificate &&
+    !hasSameAuthority(before.issued, after.issued),
+  'no longer requires a client certificate': ({ before, after, hasOwnListener }) =>
+    !hasOwnListener && requiresClientCertificate(before.listener) && !requiresClientCertificate(after.listener),
+  'is no longer limited to the addresses of its listener': ({ before, after }) =>
+    Boolean(before.listener.addresses?.length) && !after.listener.addresses?.length,
 };
+
+const requiresClientCertificate = ({ tls }: StoredListener): boolean =>
+  Boolean(tls?.clientCa) && tls?.clientAuth === 'require';
 
 /** A route stays the same as long as it does the same with the same requests, whatever its timeouts or headers. */
 const isLike = (route: StoredRoute) => (other: StoredRoute) =>

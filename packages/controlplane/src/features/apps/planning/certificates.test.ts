@@ -1,10 +1,7 @@
 /** The certificates of an app follow from its file and the cluster's settings, and a valid one stays until it has successors. */
 import { beforeEach, describe, expect, it } from 'vitest';
 import { DEFAULT_ACME_DIRECTORY } from '@flotilla/shared/schema';
-import type { TestCommand } from '../../../state-machine/testing/log.ts';
-import { certificateId } from '../../acme/state/index.ts';
 import { Holdings } from '../scope/holdings.ts';
-import { retirement } from '../retire.ts';
 import { AppLog } from '../testing/app-log.ts';
 import { ACME, appOf, certificateOf, namesIn, refusalOf, warningsOf } from '../testing/samples.ts';
 
@@ -20,19 +17,11 @@ const orderOf = (name = 'shop-example-com') => log.state.certificates.get(name)?
 const presented = () => log.state.listeners.get('https')?.tls?.certificates;
 const put = (name: string, value: object) => log.must({ type: 'resource.put', kind: 'certificate', name, value });
 
-function issue(name: string): void {
-  const id = certificateId(orderOf(name)!);
-  log.must({ type: 'acme.begin', id });
-  const { attempt } = log.state.acmeOrders.get(id)!;
-  log.must({ type: 'acme.step', id, attempt, keyPem: String(upload.keyPem) });
-  const times = { notBeforeMs: 0, notAfterMs: Date.now() + 1e9, renewAtMs: Date.now() + 1e8, holdMs: 0 };
-  log.must({ type: 'acme.issued', id, attempt, certPem: String(upload.certPem), ...times });
-}
+const issue = (name: string) => log.issue(name, upload);
 
 /** Does what the leader does, and returns the certificates of the listener. */
 function retire() {
-  const draft = retirement(log.state);
-  if (draft !== null) log.must(draft as TestCommand);
+  log.settle();
   return presented();
 }
 
@@ -48,8 +37,9 @@ describe('the CA', () => {
     expect(warningsOf(log.apply(shop()))).toBe('');
     expect(orderOf()).toMatchObject({ ...ACME, profile: null });
     for (const acme of [STAGING, { directory: DEFAULT_ACME_DIRECTORY }]) {
-      log.applyCluster({ settings: { acme } });
-      log.apply(shop());
+      expect(refusalOf(() => log.applyCluster({ settings: { acme } }))).toContain('from another CA');
+      log.applyCluster({ settings: { acme } }, 'shop');
+      log.settle();
       expect(orderOf()).toMatchObject(acme);
     }
   });
@@ -136,8 +126,8 @@ describe('a valid certificate', () => {
     log.apply(withWildcard);
     expect(retire()).toEqual(['example-com', 'anna-example-com', 'wildcard-example-com']);
     issue('wildcard-example-com');
-    const { version } = log.describe('shop');
-    expect([retire(), log.describe('shop').version]).toEqual([['example-com', 'wildcard-example-com'], version]);
+    const { versions } = log.describe('shop');
+    expect([retire(), log.describe('shop').versions]).toEqual([['example-com', 'wildcard-example-com'], versions]);
     expect(log.apply(withWildcard).changed).toBe(false);
     const listed = shop('', { hosts: ['example.com', 'bert.example.com', 'carl.example.com'] });
     log.apply(listed);

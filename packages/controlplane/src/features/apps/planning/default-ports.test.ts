@@ -1,7 +1,7 @@
 /** The ports of apps that name none, on a node of which clients reach only some ports. */
 import { expect, it } from 'vitest';
 import { AppLog } from '../testing/app-log.ts';
-import { ACME, appOf, namesIn, refusalOf, routesOf, warningsOf } from '../testing/samples.ts';
+import { ACME, appOf, certificateOf, namesIn, refusalOf, routesOf, warningsOf } from '../testing/samples.ts';
 
 function setUp(...targets: number[]): AppLog {
   const log = new AppLog();
@@ -24,9 +24,11 @@ it('puts an app on the published HTTP listener, and keeps it there if another on
   expect(log.apply(appOf('shop')).changed).toBe(false);
 });
 
-it('redirects from the published HTTP listener to the published HTTPS port', () => {
+it('redirects from the published HTTP listener to the published HTTPS port', async () => {
   const log = setUp(8_080, 443);
   log.apply(appOf('shop', { acme: ACME }));
+  log.issue('shop-test', await certificateOf('issued', 'shop.test'));
+  log.settle();
   expect(routesOf(log, 'web')[0]?.redirect?.port).toBe(444);
 });
 

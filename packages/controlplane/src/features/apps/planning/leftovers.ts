@@ -4,21 +4,28 @@ import { type App, namesOf } from '@flotilla/shared/apps';
 import { FEATURE_LEVEL } from '../../../limits.ts';
 import { clusterLevel, type ReadonlyState } from '../../../state-machine/index.ts';
 import { heldHint } from '../../../state/held-version.ts';
-import { type Delta, planDeltaRows, rowsOf, servedCertificate, stateAfter } from '../../configuration/state/index.ts';
+import {
+  type Delta,
+  planDeltaRows,
+  rowsOf,
+  servedCertificate,
+  stateAfter,
+  withoutAssignments,
+} from '../../configuration/state/index.ts';
 import { hostsOfTarget } from './build-delta.ts';
-import { CertificateChoice, serverNames } from '../resources/certificate-choice.ts';
+import { CertificateChoice, isReserved } from '../resources/certificate-choice.ts';
 import { joinPath } from '../input/file-paths.ts';
 import { invalidApps } from '../input/parse.ts';
-import { ownerOfItem } from '../owners/owner-of.ts';
 import { type LiveRoutes, storedListener } from '../resources/site.ts';
-import { currentVersion, keyOf, namesIn } from '../state/rows.ts';
+import { keyOf, namesIn } from '../state/rows.ts';
 import type { AppRow } from '../state/tables.ts';
 import type { Options, Target } from './target.ts';
+import { dropUnassigned } from './unassigned.ts';
 import { Uses, userText } from './uses.ts';
 import { appOf } from '../resources/versions.ts';
 
 export interface Leftovers {
-  readonly removals: Pick<Delta, 'removed' | 'unlisted'>;
+  readonly removals: Pick<Delta, 'removed' | 'unlisted' | 'assignments'>;
   /** The keys of certificates that an app keeps until their successors are issued. */
   readonly interim: ReadonlyMap<Target, readonly string[]>;
   readonly warnings: readonly ErrorDetail[];
@@ -50,14 +57,7 @@ export function findLeftovers(
 ): Leftovers {
   const owned = new Set(targets.flatMap(({ owns }) => [...(owns ?? [])]));
   const candidates = new Map(
-    targets.flatMap((target) =>
-      [
-        ...target.leftovers,
-        ...droppedUpload(state, target.previous, target.owns && target.app).map((name) => keyOf('certificate', name)),
-      ]
-        .filter((key) => !owned.has(key))
-        .map((key) => [key, target] as const),
-    ),
+    targets.flatMap((target) => target.leftovers.filter((key) => !owned.has(key)).map((key) => [key, target] as const)),
   );
   const left = targets.flatMap((target) =>
     hostsOfTarget(target)
@@ -66,7 +66,8 @@ export function findLeftovers(
       .filter((name) => !target.origins.some(({ listener }) => listener.name === name)),
   );
   const [interim, warnings] = [new Map<Target, string[]>(), [] as ErrorDetail[]];
-  if (candidates.size + left.length === 0) return { removals: { removed: delta.removed }, interim, warnings };
+  if (candidates.size + left.length === 0 && delta.assignments === undefined)
+    return { removals: { removed: delta.removed }, interim, warnings };
   const { after, uses } = previewDelta(state, delta);
   const gone = new Set<string>();
   /** Removes an item unless it has a user that stays. */
@@ -91,7 +92,9 @@ export function findLeftovers(
     .filter((row) => isIdle(after, row, owned));
   const belongsToApps = (name: string): boolean =>
     candidates.has(keyOf('certificate', name)) || owned.has(keyOf('certificate', name));
-  for (const { name, tls } of idle) if (tls?.certificates.every(belongsToApps)) gone.add(keyOf('listener', name));
+  for (const row of idle)
+    if (row.tls?.certificates.every((name) => belongsToApps(name) || isReserved(row, name)))
+      gone.add(keyOf('listener', row.name));
   for (const name of existing('pool')) decide(keyOf('pool', name), uses.referrers(keyOf('pool', name)));
 
   const origins = Map.groupBy(
@@ -141,11 +144,24 @@ export function findLeftovers(
   for (const { name, protocol } of idle)
     if (protocol === 'http' && /^http(-\d+)?$/.test(name) && !isOfTeam && !hasOrders())
       gone.add(keyOf('listener', name));
+  const { assignments, deleted } = dropUnassigned({ before: state, after, uses }, delta.assignments, {
+    gone,
+    owned,
+    candidates: new Set(candidates.keys()),
+  });
   const { unlisted, certificates = [] } = Object.groupBy(namesIn(gone, 'certificate'), (name) =>
     isUpload(state, candidates.get(keyOf('certificate', name))?.previous, name) ? 'unlisted' : 'certificates',
   );
-  const removed = { listeners: namesIn(gone, 'listener'), pools: namesIn(gone, 'pool'), certificates };
-  return { removals: { removed, ...(unlisted && { unlisted }) }, interim, warnings };
+  const removed = {
+    listeners: namesIn(gone, 'listener'),
+    pools: namesIn(gone, 'pool'),
+    certificates: [...certificates, ...deleted],
+  };
+  return {
+    removals: { removed, ...(unlisted && { unlisted }), ...(assignments && { assignments }) },
+    interim,
+    warnings,
+  };
 }
 
 /** A certificate that a file has only referred to stays stored, because a rollback needs it. */
@@ -154,25 +170,11 @@ function isUpload(state: ReadonlyState, row: AppRow | undefined, name: string): 
   return !state.certificates.get(name)?.acme && row?.versions.map(appOf).some(refers) === true;
 }
 
-/**
- * Returns the upload that `app` no longer names, and that has to leave the listener so that visitors get its successor.
- * A team's upload also leaves without one, because a team cannot edit a listener.
- */
-export function droppedUpload(state: ReadonlyState, previous: AppRow | undefined, app: App | null): string[] {
-  const name = previous && appOf(currentVersion(previous)).certificate;
-  if (!name || app?.certificate === name || state.appClaims.has(keyOf('certificate', name))) return [];
-  const names = serverNames(state.certificates.get(name));
-  const isReplaced = app?.plainHttp !== true && names.some((host) => app?.hosts.includes(host));
-  return isUpload(state, previous, name) &&
-    (isReplaced || ownerOfItem(state, keyOf('certificate', name)).kind === 'app')
-    ? [name]
-    : [];
-}
-
 /** Whether a shared listener has neither routes nor settings, so that nothing is lost if an app creates it again. */
 function isIdle(state: ReadonlyState, row: StoredListener, owned: ReadonlySet<string>): boolean {
   const { name, port, protocol, tls, routes } = row;
   // A provider may add routes to the listener at any time.
   if (routes.length > 0 || state.providedRoutes.size > 0 || owned.has(keyOf('listener', name))) return false;
-  return isSame(row, storedListener({ name, port, protocol, tls: tls && { certificates: tls.certificates } }));
+  const settings = { ...row, tls: tls && withoutAssignments(tls) };
+  return isSame(settings, storedListener({ name, port, protocol, tls: tls && { certificates: tls.certificates } }));
 }

@@ -1,4 +1,5 @@
 /** What an app may claim, take over and remove, and what it leaves to other sites. */
+import { LEVEL_OF } from '@flotilla/shared';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { AppLog } from '../testing/app-log.ts';
 import { ACME, appOf, backendOf, certificateOf, namesIn, refusalOf, routesOf, warningsOf } from '../testing/samples.ts';
@@ -104,16 +105,6 @@ describe('names', () => {
     );
   });
 
-  it('uses the ordered wildcard of another app, which stays when that app is deleted', () => {
-    const backends = ['10.0.0.1:80'];
-    const wiki = { app: 'wiki', hosts: ['wiki.example.com'], backends };
-    log.apply({ app: 'wild', hosts: ['*.example.com'], backends });
-    log.apply(wiki);
-    log.delete('wild');
-    expect(log.apply(wiki).changed).toBe(false);
-    expect([...log.state.certificates.keys()]).toEqual(['wildcard-example-com']);
-  });
-
   it('warns if a wildcard app keeps the host on a port that the app does not use', () => {
     log.apply(appOf('wild', { hosts: ['*.test'], certificates: [wild] }));
     expect(warningsOf(log.apply(appOf('shop')))).toContain('https://shop.test stays with app wild');
@@ -149,7 +140,7 @@ describe('listeners', () => {
     const [rows, other] = [[...log.state.listeners.entries()].map(([, row]) => row), routesOf(log)[1]];
     log.apply(appOf('shop', { certificates: [shop], backends: ['127.0.0.1:2'] }));
     expect(rows.map((row) => log.state.listeners.get(row.name) === row)).toEqual([true, true]);
-    log.apply(appOf('shop'));
+    log.apply(appOf('shop', { plainHttp: true }));
     expect(routesOf(log)[1]).toBe(other);
   });
 
@@ -196,7 +187,8 @@ describe('listeners', () => {
 });
 
 describe('certificates', () => {
-  it('refuses one that another site would get, and one that has none of its hosts', () => {
+  it('refuses one that another site would get during an upgrade, and one that has none of its hosts', () => {
+    log = new AppLog(LEVEL_OF.assignedCertificates - 1);
     log.applyCluster({
       listeners: [https([site('other.test')], { certificates: ['wild'] })],
       pools: [OLD],
@@ -212,7 +204,8 @@ describe('certificates', () => {
     );
   });
 
-  it('refuses a host for which the certificate of another app would be presented', () => {
+  it('refuses a host for which the certificate of another app would be presented during an upgrade', () => {
+    log = new AppLog(LEVEL_OF.assignedCertificates - 1);
     log.apply(
       appOf('shop', { certificates: [{ name: 'both', acme: { ...ACME, domains: ['shop.test', 'blog.test'] } }] }),
     );
@@ -301,23 +294,18 @@ describe('a takeover', () => {
     expect(routesOf(log).map(({ pool }) => pool)).toEqual(['shop', 'old']);
   });
 
-  it('keeps serving HTTP, and the old certificate, until the ordered one is issued', () => {
+  it('keeps the old certificate until the ordered one is issued', () => {
     log.applyCluster({
       listeners: [http([site('shop.test')]), https([site('shop.test')], { certificates: ['shop'] })],
       pools: [OLD],
       certificates: [shop],
     });
     const file = appOf('shop', { acme: ACME });
-    expect(log.apply(file, { takeOver: true }).apps[0]?.deferredRedirects).toEqual(['shop.test']);
-    expect([routesOf(log)[0]?.pool, namesIn(log, 'certificates')]).toEqual(['old', ['shop', 'shop-test']]);
-    const hooks = log.state.hooks as Map<string, unknown>;
-    const original = hooks.get('issuedCertificate');
-    hooks.set('issuedCertificate', [() => shop]);
-    try {
-      expect(log.apply(file).apps[0]?.deferredRedirects).toEqual([]);
-    } finally {
-      hooks.set('issuedCertificate', original);
-    }
+    log.apply(file, { takeOver: true });
+    log.settle();
+    expect(namesIn(log, 'certificates')).toEqual(['shop', 'shop-test']);
+    log.issue('shop-test', shop);
+    log.settle();
     expect([routesOf(log)[0]?.redirect?.scheme, namesIn(log, 'certificates')]).toEqual(['https', ['shop-test']]);
   });
 });
@@ -326,7 +314,7 @@ describe('a whole-cluster file', () => {
   const login = { filters: [{ type: 'basic-auth', users: 'staff' }], routes: [{ match: { path: '/x' }, pool: 'old' }] };
   const allow = ['10.0.0.0/8'];
 
-  it('that lacks what an app needs keeps it, including the access rules of its listener', () => {
+  it('that lacks what an app needs keeps it, but gives its listener the default settings', () => {
     const secrets = [
       { name: 'staff', value: 'users' },
       { name: 'unused', value: 'text' },
@@ -337,7 +325,7 @@ describe('a whole-cluster file', () => {
       certificates: [wild],
       secrets,
     });
-    log.apply(appOf('shop', login));
+    log.apply(appOf('shop', { ...login, certificate: 'wild' }));
     expect(log.applyCluster({}).kept).toEqual([
       'apps.shop',
       'listeners.https',
@@ -346,7 +334,8 @@ describe('a whole-cluster file', () => {
       'certificates.wild',
       'secrets.staff',
     ]);
-    expect(log.state.listeners.get('https')).toMatchObject({ allow, routes: [{ name: 'shop.0' }, { name: 'shop' }] });
+    expect(log.state.listeners.get('https')).toMatchObject({ routes: [{ name: 'shop.0' }, { name: 'shop' }] });
+    expect(log.state.listeners.get('https')?.allow).toBeUndefined();
     expect([log.describe('shop').edits, log.applyCluster({}).changed]).toEqual([[], false]);
   });
 

@@ -1,6 +1,6 @@
 /** Places an app in the cluster. `choosePlacement` gets only the few items that concern its hosts. */
 import { isDeepStrictEqual } from 'node:util';
-import { FlotillaError, type StoredListener } from '@flotilla/shared';
+import { FlotillaError, LEVEL_OF, type StoredListener } from '@flotilla/shared';
 import {
   type App,
   type Certificate,
@@ -26,17 +26,16 @@ import {
   servedCertificate,
   virtualAddressesOf,
 } from '../../configuration/state/index.ts';
-import { matchesAny } from '../../tokens/index.ts';
+import { clusterLevel } from '../../../state-machine/index.ts';
 import type { Batch } from './batch.ts';
-import { positionOn } from '../resources/certificate-choice.ts';
+import { isReserved, positionOn, presentedNow } from '../resources/certificate-choice.ts';
 import { joinPath } from '../input/file-paths.ts';
-import { droppedUpload } from './leftovers.ts';
 import { listenerAt, listenersOn } from '../resources/host-views.ts';
-import { ownerRowOf } from '../owners/owner-of.ts';
+import { ownerOfItem } from '../owners/owner-of.ts';
 import { currentVersion, keyOf, namesIn } from '../state/rows.ts';
 import type { AppRow } from '../state/tables.ts';
 import type { Wish } from './target.ts';
-import { appOf, expansionOf, interimsOf } from '../resources/versions.ts';
+import { appOf, type Expansion, expansionOf, interimsOf } from '../resources/versions.ts';
 
 const REMEDIES: Readonly<Record<PlacementObstacle, readonly [path: string, remedy: string]>> = {
   'unknown-certificate': ['certificate', 'store it first, or add it to certificates'],
@@ -66,17 +65,25 @@ export function placeApp(batch: Batch, wish: Wish, previous: AppRow | undefined)
       ? app.app
       : (newListeners.get(name)?.owner ?? ownerInRequest(state.appClaims.get(keyOf('listener', name))));
   const ownerInRequest = (owner: string | undefined) => (owner === previous?.name && owner ? app.app : owner);
-  const certificates = certificatesFor(batch, app);
+  const held = heldCertificates(batch, wish, previous);
+  const certificates = certificatesFor(batch, app, [
+    ...Object.values(held).flat(),
+    ...namesIn(previous?.owns ?? [], 'certificate'),
+  ]);
   const hosts = [...new Set([...app.hosts, ...app.hosts.flatMap(widerHosts)])];
   const origins = hosts.flatMap((host) => batch.routes.get(host) ?? []);
+  const isOwn = (name: string): boolean => previous?.owns.includes(keyOf('certificate', name)) === true;
   const narrowed = (row: StoredListener): Listener => {
-    const { name, protocol, addresses = [], tls } = row;
+    const { name, protocol, addresses = [], tls, allow, deny, filters } = row;
     const isElsewhere = !app.address && addresses.length > 0 && ownerOfListener(name) !== undefined;
     const isHidden = name === own || isElsewhere || ownerOf(state, { kind: 'listener', name }) !== undefined;
-    const listed = certificates.map((item) => item.name).filter((item) => positionOn(row, item) !== -1);
+    const listed = namesOf(certificates)
+      .filter((item) => positionOn(row, item) !== -1 && (!isReserved(row, item) || isOwn(item)))
+      .toSorted((a, b) => positionOn(row, a) - positionOn(row, b));
     return {
       ...{ name, protocol, addresses, port: isHidden ? NO_PORT : row.port },
-      tls: tls && { certificates: listed.toSorted((a, b) => positionOn(row, a) - positionOn(row, b)) },
+      ...({ allow, deny, filters } as Partial<Listener>),
+      tls: tls && { certificates: listed, clientCa: tls.clientCa },
       routes: origins.flatMap(({ listener, routes }) => (listener.name === name ? routes : [])),
     };
   };
@@ -90,7 +97,8 @@ export function placeApp(batch: Batch, wish: Wish, previous: AppRow | undefined)
       app,
       choosePlacement(app, {
         ...{ listeners, certificates, ownerOfListener, steering: activeSteering(state), nowMs: Date.now() },
-        settings: readSettings(state),
+        ...{ settings: readSettings(state), held },
+        hasInterim: (host, listener) => interimOf(batch, previous, listener, host) !== undefined,
         ...certificateRules(batch, wish, previous, certificates),
       }),
     ),
@@ -130,10 +138,36 @@ function withRemedy({ prefix }: Wish, place: () => Placement): Placement {
   }
 }
 
-/** A team has the key of the certificate that it has uploaded, and can replace it at any time. */
-function isOfOtherTeam(state: Batch['state'], name: string, { app }: App): boolean {
-  const { app: owner, team, allowed } = ownerRowOf(state, keyOf('certificate', name));
-  return owner !== null && !matchesAny(team ?? [owner], app) && !allowed.some((each) => each.app === app);
+/**
+ * Returns the certificate that a host keeps until its new one is issued. A host that is new on the listener keeps only
+ * one of its own app.
+ */
+export function interimOf(
+  { state, routes, uses }: Pick<Batch, 'state' | 'routes' | 'uses'>,
+  previous: AppRow | undefined,
+  listener: string,
+  host: string,
+): string | undefined {
+  const name = presentedNow(state, uses.choice, listener, host);
+  const isServed = routes.get(host)?.some((origin) => origin.listener.name === listener) === true;
+  return isServed || previous?.owns.includes(keyOf('certificate', name ?? '')) ? name : undefined;
+}
+
+/** What an upgrade has left to the hosts stays until the file asks for other certificates, or is applied exactly. */
+export function heldCertificates(
+  { options }: Pick<Batch, 'options'>,
+  { app }: Pick<Wish, 'app'>,
+  previous: AppRow | undefined,
+): NonNullable<Expansion['held']> {
+  const version = previous && currentVersion(previous);
+  const held = version && expansionOf(version).held;
+  if (version === undefined || held === undefined || options.exact === true) return {};
+  const asked = ({ certificate, acme, plainHttp, certificates = [] }: App) => [
+    ...[certificate ?? null, acme ?? null, plainHttp ?? false],
+    namesOf(certificates),
+  ];
+  if (!isDeepStrictEqual(asked(appOf(version)), asked(app))) return {};
+  return Object.fromEntries(Object.entries(held).filter(([host]) => app.hosts.includes(host)));
 }
 
 /** Returns the listener whose settings the app may replace: its own, or one that serves only the site that it takes over. */
@@ -158,7 +192,8 @@ function ownListenerOf(batch: Batch, app: App, previous: AppRow | undefined): st
 }
 
 /** Returns the certificates that the app could use, those whose names an order must avoid, and a model for each CA. */
-function certificatesFor({ state, uses, newCertificates, listedBy, clusterOrders }: Batch, app: App): Certificate[] {
+function certificatesFor(batch: Batch, app: App, current: readonly string[]): Certificate[] {
+  const { state, uses, newCertificates, listedBy, clusterOrders } = batch;
   const read = (name: string): Certificate | undefined =>
     state.certificates.get(name) ??
     newCertificates.get(name) ??
@@ -167,8 +202,7 @@ function certificatesFor({ state, uses, newCertificates, listedBy, clusterOrders
   for (const host of app.hosts)
     for (const taken: string[] = []; read(freeName(host, taken)) !== undefined; names.push(...taken))
       taken.push(freeName(host, taken));
-  const defaults = Array.from(state.listeners.entries()).flatMap(([, { tls }]) => tls?.certificates[0] ?? []);
-  return [...new Set([app.certificate ?? '', ...names, ...defaults, ...clusterOrders])].flatMap(
+  return [...new Set([app.certificate ?? '', ...names, ...current, ...clusterOrders])].flatMap(
     (name) => read(name) ?? [],
   );
 }
@@ -178,38 +212,54 @@ function certificateRules(
   { app, restores }: Wish,
   previous: AppRow | undefined,
   certificates: readonly Certificate[],
-): Pick<CertificateContext, 'mayShare' | 'mayBorrow' | 'isIssued' | 'isFormer' | 'keptOrders' | 'isInherited'> {
-  const { state, listedBy, uses } = batch;
+): Pick<CertificateContext, 'mayShare' | 'isIssued' | 'isFormer' | 'ownOrders' | 'keptOrders' | 'isInherited'> {
+  const { state, listedBy, routes } = batch;
   const version = previous && currentVersion(previous);
   const before = version && appOf(version);
   const listedBefore = namesOf(before?.certificates ?? []);
-  const dropped = droppedUpload(state, previous, app).filter((name) =>
-    uses.ofCertificate(name).every((user) => batch.replaces(user)),
-  );
   const restored = state.apps.get(app.app)?.versions.find(({ revision }) => revision === restores);
   const [applied, earlier] = [version, restored ?? version].map((item) => item && expansionOf(item));
   const asked = [before?.certificate, ...namesOf(applied?.certificates ?? [])];
   const isSameAcme = before === undefined || isDeepStrictEqual(before.acme ?? null, app.acme ?? null);
+  const listeners = Array.from(state.listeners.entries(), ([, row]) => row);
   const isIssued = (name: string): boolean => servedCertificate(state, name) !== undefined;
-  const mayShare = ({ name, acme }: Certificate): boolean => {
+  const orderedHost = ({ acme }: Certificate): string | undefined =>
+    acme?.domains.length === 1 ? app.hosts.find((host) => host === acme.domains[0]) : undefined;
+  // Until an upgrade is finished, nothing records that an app has borrowed a certificate, except its last expansion.
+  const borrowed =
+    clusterLevel(state) < LEVEL_OF.assignedCertificates && applied !== undefined
+      ? applied.listeners.flatMap(({ tls }) => tls?.certificates ?? [])
+      : [];
+  const mayShare = (certificate: Certificate): boolean => {
+    const { name } = certificate;
     const key = keyOf('certificate', name);
-    if (!rowsOf(state, 'certificates').get(name) || listedBy.has(key) || isOfOtherTeam(state, name, app)) return false;
+    if (!rowsOf(state, 'certificates').get(name) || listedBy.has(key)) return false;
     const owner = state.appClaims.get(key);
-    if (owner === undefined) return true;
+    const isOfCluster = (): boolean =>
+      ownerOfItem(state, key).kind !== 'app' && listeners.every(({ tls }) => tls?.reserved?.[name] !== 'removed');
+    if (owner === undefined) return isOfCluster() || borrowed.includes(name);
     // An order for a single host stays, even if the file used to list it, because a new one would take time.
-    const isOrder = acme?.domains.length === 1 && app.hosts.includes(acme.domains[0] ?? '');
-    if (owner !== previous?.name) return isOrder && batch.outsideOwner(key) === undefined;
+    const isOrder = orderedHost(certificate) !== undefined;
+    if (owner !== previous?.name) return borrowed.includes(name) || (isOrder && batch.outsideOwner(key) === undefined);
     return isOrder || !listedBefore.includes(name);
   };
-  const kept = certificates.filter((item) => isSameAcme && mayShare(item) && !listedBefore.includes(item.name));
+  // An order of the cluster becomes the app's only together with the routes of its host.
+  const isAvailable = (item: Certificate): boolean => {
+    const host = orderedHost(item);
+    if (host === undefined || !mayShare(item)) return false;
+    const owner = state.appClaims.get(keyOf('certificate', item.name));
+    if (owner !== undefined) return batch.outsideOwner(keyOf('certificate', item.name)) === undefined;
+    const isTakenOver = routes.has(host) && !state.appClaims.has(keyOf('host', host));
+    return isTakenOver || (!host.startsWith('*') && listeners.every((row) => positionOn(row, item.name) === -1));
+  };
+  const ownOrders = certificates.filter(isAvailable);
+  const kept = ownOrders.filter((item) => isSameAcme && !listedBefore.includes(item.name));
   return {
-    ...{ mayShare, isIssued, keptOrders: restored && earlier ? earlier.certificates : kept },
+    ...{ mayShare, isIssued, ownOrders, keptOrders: restored && earlier ? earlier.certificates : kept },
     isInherited: ({ name }) => earlier?.isDerived !== true || !namesOf(earlier.certificates).includes(name),
-    mayBorrow: ({ name }) => ![undefined, previous?.name].includes(state.appClaims.get(keyOf('certificate', name))),
     // A valid certificate that came with a takeover is not former, because no file has asked for it.
     isFormer: ({ name }) =>
-      previous?.owns.includes(keyOf('certificate', name))
-        ? asked.includes(name) || !isIssued(name) || interimsOf(previous).includes(keyOf('certificate', name))
-        : dropped.includes(name),
+      previous?.owns.includes(keyOf('certificate', name)) === true &&
+      (asked.includes(name) || !isIssued(name) || interimsOf(previous).includes(keyOf('certificate', name))),
   };
 }

@@ -13,15 +13,16 @@ import {
 import { HTTP_USE, withCurrentDefaults, withDefaultsOf } from '@flotilla/shared/schema';
 import type { ReadonlyState } from '../../../state-machine/index.ts';
 import { defaultsLevel } from '../../configuration/index.ts';
-import type { StoredRoute } from '../../configuration/state/index.ts';
+import { type StoredRoute, withoutAssignments } from '../../configuration/state/index.ts';
 import { type Batch, refuseConflicts } from './batch.ts';
 import { currentListeners, refuseUnpublished, withHttpPort } from './default-ports.ts';
-import { mergeSites, undoneEdits } from '../resources/edits.ts';
+import { isReserved } from '../resources/certificate-choice.ts';
+import { mergeSites, undoneEdits, withoutPlainCopies } from '../resources/edits.ts';
 import { changedCertificate, type Keeping, withStates } from './keep-current.ts';
 import { isClosed, type MaintenanceFilter, splitMaintenance, withMaintenance } from '../resources/maintenance.ts';
 import { rolledBackCertificates } from '../resources/past-certificates.ts';
 import { within } from '../input/file-paths.ts';
-import { placeApp, servesOthers } from './place.ts';
+import { heldCertificates, placeApp, servesOthers } from './place.ts';
 import {
   byOrigin,
   EMPTY_SITE,
@@ -79,7 +80,8 @@ export function planApp(batch: Batch, wish: Wish): Target {
   const fileOrigins = originsOf(expansion);
   const wanted = expandedSite(expansion, fileOrigins);
 
-  const sides = [withoutStates(applied), live?.site ?? EMPTY_SITE, withoutStates(wanted)] as const;
+  const edited = live && wish.isUpdate ? withoutPlainCopies(applied, live.site, wanted) : live?.site;
+  const sides = [withoutStates(applied), edited ?? EMPTY_SITE, withoutStates(wanted)] as const;
   const rolledBack = previous && restores === undefined ? rolledBackCertificates(state, previous, app) : [];
   const edits = [
     ...(pastEdits ? [] : undoneEdits(...sides)),
@@ -124,6 +126,7 @@ export function planApp(batch: Batch, wish: Wish): Target {
     ),
     listener,
     discardsAfter: wish.discardsAfter ?? discardsAfter,
+    assigns: { held: Object.keys(expansion.held ?? {}) },
     leftovers: inherited.filter((key) => !owns.has(key)),
     conflicts: merged?.conflicts ?? [],
     takesOver: [
@@ -156,8 +159,10 @@ function expand(
   const isSamePort = row !== undefined && httpsPortOf(appOf(currentVersion(row))) === httpsPortOf(app);
   const published = publishedHttpsPort(batch.options.node, app);
   const redirectPort = published && isSamePort ? (before?.redirectPort ?? published) : published;
+  const held = heldCertificates(batch, wish, batch.previousOf(wish));
   const choices = {
     poolName,
+    ...(Object.keys(held).length > 0 && { held }),
     isDerived: !placement.warnings?.length,
     ...(redirectPort !== undefined && { redirectPort }),
   };
@@ -226,11 +231,17 @@ function ownListener(batch: Batch, { app, name, site, origins, inherited }: OwnL
     ...(isShared ? listed : []),
     ...(app.listener?.tls?.certificates ?? []),
     ...needed,
-    ...listed.filter((item) => needed.length === 0 || inherited.includes(keyOf('certificate', item))),
+    ...listed.filter(
+      (item) =>
+        needed.length === 0 ||
+        inherited.includes(keyOf('certificate', item)) ||
+        isReserved(stored as StoredListener, item),
+    ),
   ]);
   const tls = site.listener?.tls && { ...site.listener.tls, certificates: [...certificates] };
   const listener = storedListener({ ...site.listener, name, tls, routes: [] });
-  return isSame(listener, stored && { ...stored, routes: [] }) ? null : listener;
+  const settings = stored && { ...stored, tls: stored.tls && withoutAssignments(stored.tls), routes: [] };
+  return isSame(listener, settings) ? null : listener;
 }
 
 function newVersion(
@@ -240,7 +251,11 @@ function newVersion(
 ): VersionContent | undefined {
   const content = versionContent(app, expansion);
   const current = previous?.name === app.app ? currentVersion(previous) : undefined;
-  const resourcesOf = (version: VersionContent) => ({ ...expansionOf(version), isDerived: null });
+  const resourcesOf = (version: VersionContent) => {
+    const stored = expansionOf(version);
+    // The cluster file can rename a listener, which is no change of the app.
+    return { ...stored, listeners: stored.listeners.map((listener) => ({ ...listener, name: '' })), isDerived: null };
+  };
   const isEqual =
     current !== undefined && [appOf, resourcesOf].every((read) => isDeepStrictEqual(read(current), read(content)));
   // A file that agrees with a rollback becomes the version that later edits are compared with.
@@ -271,7 +286,12 @@ function unchanged(row: AppRow): Target {
   };
 }
 
-export const planDeletion = (row: AppRow): Target => ({ ...unchanged(row), owns: null, leftovers: row.owns });
+export const planDeletion = (row: AppRow): Target => ({
+  ...unchanged(row),
+  owns: null,
+  leftovers: row.owns,
+  assigns: { held: [] },
+});
 
 /** Changes some routes of an app, and nothing else. */
 export function planRoutes(routes: LiveRoutes, row: AppRow, change: (route: StoredRoute) => StoredRoute): Target {

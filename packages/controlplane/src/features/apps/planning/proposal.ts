@@ -4,6 +4,7 @@ import type { ReadonlyState } from '../../../state-machine/index.ts';
 import { refuseAddedLogins } from '../../configuration/index.ts';
 import { changedNames, type Delta, type Input, recordsOwners } from '../../configuration/state/index.ts';
 import { isDefaultPool } from '../../providers/state/index.ts';
+import { assignCertificates } from './assign.ts';
 import { Batch, refuseConflicts } from './batch.ts';
 import { buildDelta } from './build-delta.ts';
 import { urlOf } from '../resources/client-ports.ts';
@@ -98,12 +99,15 @@ export function proposalOf(
   options: Options,
 ): Proposal {
   const written = buildDelta(state, routes, targets);
-  const { removals, interim, warnings } = findLeftovers(state, routes, targets, { ...options, ...written });
+  const { assignments, changed: reassigned } = assignCertificates(state, routes, targets);
+  const delta = { ...written.delta, ...(assignments.length > 0 && { assignments }) };
+  const { removals, interim, warnings } = findLeftovers(state, routes, targets, { ...options, delta });
   const records: AppRecord[] = [];
   const apps = targets.map((target): AppOutcome => {
     const { app, previous, version, edits, conflicts, takesOver, deferredRedirects } = target;
     const owns = target.owns && [...target.owns, ...(interim.get(target) ?? [])].toSorted();
-    const isChanged = written.changed.has(target) || version !== undefined || !isSame(owns, previous?.owns);
+    const isChanged =
+      written.changed.has(target) || reassigned.has(target) || version !== undefined || !isSame(owns, previous?.owns);
     if (previous !== undefined && previous.name !== app.app) records.push({ name: previous.name, owns: null });
     const { discardsAfter } = target;
     const discards = discardsAfter !== undefined && recordsOwners(state) && { discardsAfter };
@@ -120,7 +124,7 @@ export function proposalOf(
   const named = (wanted: AppOutcome['change']): string[] =>
     apps.flatMap(({ name, change }) => (change === wanted ? name : []));
   return {
-    ...{ targets, records, apps, delta: { ...written.delta, ...removals }, kept: targets.flatMap(({ kept }) => kept) },
+    ...{ targets, records, apps, delta: { ...delta, ...removals }, kept: targets.flatMap(({ kept }) => kept) },
     summary: changedNames('app', { added: named('created'), changed: named('changed'), removed: named('deleted') }),
     warnings: [
       ...targets.flatMap((target) => ownWarnings(state, target).map(rewordMessage).map(within(target.prefix))),

@@ -1,7 +1,7 @@
 /** Checks how a planned change of apps affects other sites, and how those affect the apps. */
-import { type ErrorDetail, KIND_OF } from '@flotilla/shared';
+import { type ErrorDetail, KIND_OF, LEVEL_OF } from '@flotilla/shared';
 import { type ListenerRef, servesHttp, widerHosts, wildcardOf } from '@flotilla/shared/apps';
-import type { ReadonlyState } from '../../../state-machine/index.ts';
+import { clusterLevel, type ReadonlyState } from '../../../state-machine/index.ts';
 import { certificateId } from '../../acme/state/index.ts';
 import { hidesCertificate } from '../../configuration/index.ts';
 import { challengeWarnings, rowsOf, servedCertificate } from '../../configuration/state/index.ts';
@@ -11,7 +11,8 @@ import { unpublishedWarnings } from '../resources/client-ports.ts';
 import { certificatePath, itemPath, joinPath, within } from '../input/file-paths.ts';
 import { distinct, invalidApps } from '../input/parse.ts';
 import { originName } from '../resources/site.ts';
-import { keyOf, type KeyKind } from '../state/rows.ts';
+import { appOf } from '../resources/versions.ts';
+import { currentVersion, keyOf, type KeyKind } from '../state/rows.ts';
 import type { Target, TargetOrigin, Wish } from './target.ts';
 import type { Uses } from './uses.ts';
 
@@ -60,6 +61,7 @@ export function reviewTargets(review: Review, targets: readonly Target[]): Error
     const ofOrigins = target.origins.map((origin) => certificateFindings(review, target, origin));
     const warnings = [
       ...ofOrigins.flatMap((findings) => findings.warnings),
+      ...lingeringCertificate(review, target),
       ...orderWarnings(review, target),
       ...wildcardWarnings(review, target),
       ...listenerWarnings(review, target),
@@ -79,7 +81,7 @@ function certificateFindings(review: Review, target: Target, origin: TargetOrigi
       .slice(0, 1)
       .map((other) => ({
         path: certificatePath(app, name, ''),
-        message: `certificate ${name} would also be presented for ${other}, which is another site; use one without that name, or store it outside of apps`,
+        message: `certificate ${name} would also be presented for ${other}, which is another site; use one without that name, or finish the upgrade of the cluster`,
       })),
   );
   const chosen = certificates.length === 0 ? null : review.uses.choice.chosen(listener.name, host);
@@ -104,15 +106,16 @@ function certificateFindings(review: Review, target: Target, origin: TargetOrigi
     return { conflicts: [...conflicts, { path, message }], warnings: [] };
   }
   if (owner !== undefined && owner !== app.app) {
-    const message = `${host} would get certificate ${chosen} of app ${owner}; remove the name from that certificate, or store it outside of apps`;
+    const message = `${host} would get certificate ${chosen} of app ${owner}; remove the name from that certificate, or finish the upgrade of the cluster`;
     return { conflicts: [...conflicts, { path, message }], warnings: [] };
   }
   const message = `listener ${listener.name} prefers certificate ${chosen} for ${host}, so ${certificates.join(', ')} may not be presented`;
   return { conflicts, warnings: [{ path, message }] };
 }
 
-/** Returns the names of other sites whose certificate would be displaced by one that is new on the listener. */
+/** Returns the other sites that would get the certificate, which a listener cannot prevent during an upgrade. */
 function displacedHosts({ batch, after, uses }: Review, { owns }: Target, listener: string, name: string): string[] {
+  if (clusterLevel(after) >= LEVEL_OF.assignedCertificates) return [];
   const [row, rowBefore] = [after.listeners.get(listener), batch.state.listeners.get(listener)];
   const isOwn = (kind: KeyKind, item: string): boolean => owns?.has(keyOf(kind, item)) === true;
   const byName = row?.tls?.certificateByName;
@@ -140,6 +143,15 @@ function displacedHosts({ batch, after, uses }: Review, { owns }: Target, listen
     const hasExact = host !== wildcardOf(host) && serverNames(after.certificates.get(now ?? '')).includes(host);
     return byName ? now === name : added.includes(host) || !hasExact;
   });
+}
+
+/** During an upgrade, a listener cannot record that it has a certificate only because an app had named it. */
+function lingeringCertificate({ after }: Review, { app, previous, origins }: Target): ErrorDetail[] {
+  if (previous === undefined || clusterLevel(after) >= LEVEL_OF.assignedCertificates) return [];
+  const name = appOf(currentVersion(previous)).certificate;
+  if (!name || name === app.certificate || !origins.some(({ certificates }) => certificates.includes(name))) return [];
+  const message = `its hosts would keep certificate ${name}; add acme, or finish the upgrade of the cluster`;
+  return [{ path: 'certificate', message }];
 }
 
 function orderWarnings({ after, batch }: Review, { app, certificates }: Target): ErrorDetail[] {

@@ -13,6 +13,8 @@ export interface Wish extends ParsedApp {
   readonly warnings: readonly ErrorDetail[];
   /** For a rollback, the revision of the version. */
   readonly restores?: number;
+  /** Set if the leader plans the current version again. */
+  readonly isUpdate?: boolean;
   /** For a rollback, the revision after which versions are discarded. */
   readonly discardsAfter?: number;
   /** For a rollback, the edits of the version. They replace the current ones without a decision. */
@@ -61,6 +63,8 @@ export interface Target extends Pick<AppOutcome, 'edits' | 'conflicts' | 'takesO
   readonly owns: ReadonlySet<string> | null;
   /** The keys of items that are removed, unless something uses them. */
   readonly leftovers: readonly string[];
+  /** Absent if the hosts keep their certificates. `held` are those that keep what they had at an upgrade. */
+  readonly assigns?: { readonly held: readonly string[] };
   /** Absent if the current version stays. */
   readonly version?: VersionContent;
   /** See `AppRecord`. */

@@ -27,9 +27,14 @@ export class Uses {
       const mapped = Object.entries(listener.tls?.certificateByName ?? {}).flatMap(([host, item]) =>
         item === name ? host : [],
       );
-      return this.hostsNamed(listener.name, [...serverNames(this.#state.certificates.get(name)), ...mapped]).filter(
-        (host) => times.some((isNow) => this.choice.chosen(listener.name, host, isNow) === name),
+      const assigned = Object.entries(listener.tls?.assigned ?? {}).flatMap(([host, items]) =>
+        items.includes(name) ? host : [],
       );
+      return this.hostsNamed(listener.name, [
+        ...serverNames(this.#state.certificates.get(name)),
+        ...mapped,
+        ...assigned,
+      ]).filter((host) => times.some((isNow) => this.choice.chosen(listener.name, host, isNow) === name));
     });
     // An app may list a CA that the filters of other sites or the settings also trust.
     const items = this.referrers(keyOf('certificate', name)).filter((user) =>
@@ -42,12 +47,15 @@ export class Uses {
     return (this.#referrers ??= itemUsers(this.#state)).get(key) ?? [];
   }
 
-  /** Returns the certificates that the sites with its names get, once those in `leaving` are gone and all are issued. */
+  /** Returns the certificates that the sites which have this one get, once those in `leaving` are gone and all are issued. */
   successorsOf(name: string, leaving: readonly string[]): string[] {
     const names = serverNames(this.#state.certificates.get(name));
     return this.#presenting(name).flatMap(({ name: listener }) => {
       const belowWildcards = names.filter((host) => this.hostsOn(listener).has(wildcardOf(host)));
-      return [...this.hostsNamed(listener, names), ...belowWildcards].flatMap(
+      const getting = this.hostsNamed(listener, names).filter(
+        (host) => this.choice.chosen(listener, host, true) === name,
+      );
+      return [...getting, ...belowWildcards].flatMap(
         (host) => this.choice.chosen(listener, host, false, leaving) ?? [],
       );
     });

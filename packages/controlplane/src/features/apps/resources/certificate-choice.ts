@@ -1,6 +1,6 @@
 /** Predicts which certificate a listener presents for a name, without reading all of them for each request. */
 import type { StoredCertificate, StoredListener } from '@flotilla/shared';
-import { wildcardOf } from '@flotilla/shared/apps';
+import { isConditional, siteOf, wildcardOf } from '@flotilla/shared/apps';
 import { certificateFacts } from '@flotilla/shared/runtime';
 import { acmeDomains } from '@flotilla/shared/schema';
 import { DigestCache, type ReadonlyState } from '../../../state-machine/index.ts';
@@ -29,6 +29,18 @@ export function positionOn({ tls }: StoredListener, name: string): number {
   );
 }
 
+/** Whether the listener presents the certificate only to the hosts to which it is assigned. */
+export const isReserved = ({ tls }: StoredListener, name: string): boolean =>
+  tls?.reserved !== undefined && Object.hasOwn(tls.reserved, name);
+
+export const assignedOn = ({ tls }: StoredListener, host: string): readonly string[] =>
+  (tls?.assigned !== undefined && Object.hasOwn(tls.assigned, host) ? tls.assigned[host] : undefined) ?? [];
+
+export function coversHost(row: StoredCertificate | undefined, host: string): boolean {
+  const names = serverNames(row);
+  return names.includes(host) || names.includes(wildcardOf(host));
+}
+
 export const isListedAnywhere = ({ listeners }: ReadonlyState, name: string): boolean =>
   Iterator.from(listeners.entries()).some(([, row]) => row.protocol === 'https' && positionOn(row, name) !== -1);
 
@@ -45,6 +57,7 @@ export class CertificateChoice {
   readonly #state: ReadonlyState;
   readonly #base: ReadonlyState;
   readonly #changed = new Map<string, string[]>();
+  readonly #sites = new Map<string, ReadonlySet<string>>();
 
   /** `state` may be a planned one, which differs from `base` only in the `changed` certificates. */
   constructor(state: ReadonlyState, base = state, changed: readonly string[] = []) {
@@ -65,15 +78,43 @@ export class CertificateChoice {
   chosen(listenerName: string, host: string, isNow = false, without: readonly string[] = []): string | null {
     const listener = this.#state.listeners.get(listenerName);
     if (!listener?.tls) return null;
+    const isUsable = (name: string): boolean =>
+      positionOn(listener, name) !== -1 &&
+      !without.includes(name) &&
+      (!isNow || servedCertificate(this.#state, name) !== undefined);
+    const assigned = this.#assigned(listener, host).find(isUsable);
+    if (assigned !== undefined) return assigned;
     const { certificateByName: byName } = listener.tls;
-    for (const serverName of [host, wildcardOf(host)]) {
+    const all = [host, wildcardOf(host)].flatMap((serverName) => {
       const mapped = byName && Object.hasOwn(byName, serverName) ? [byName[serverName] ?? ''] : [];
-      const [first] = (byName === undefined ? this.named(serverName) : mapped)
-        .filter((name) => positionOn(listener, name) !== -1 && (!isNow || servedCertificate(this.#state, name)))
-        .filter((name) => !without.includes(name))
+      return (byName === undefined ? this.named(serverName) : mapped)
+        .filter(isUsable)
         .toSorted((a, b) => positionOn(listener, a) - positionOn(listener, b));
-      if (first !== undefined) return first;
-    }
-    return null;
+    });
+    const offered = all.find((name) => !isReserved(listener, name));
+    if (offered !== undefined || all[0] === undefined) return offered ?? null;
+    return this.#isSite(listener, host) || this.#isSite(listener, wildcardOf(host)) ? null : all[0];
   }
+
+  #assigned(listener: StoredListener, host: string): readonly string[] {
+    const [own, ofWildcard] = [assignedOn(listener, host), assignedOn(listener, wildcardOf(host))];
+    return own.length > 0 || ofWildcard.length === 0 || this.#isSite(listener, host) ? own : ofWildcard;
+  }
+
+  /** Whether the host has a route for all its requests. */
+  #isSite({ name, routes }: StoredListener, host: string): boolean {
+    const read = () => {
+      const provided = Array.from(this.#state.providedRoutes.entries()).flatMap(([, row]) =>
+        row.listener === name ? row.route : [],
+      );
+      return new Set([...routes, ...provided].flatMap((route) => (isConditional(route) ? [] : siteOf(route))));
+    };
+    return this.#sites.getOrInsertComputed(name, read).has(host);
+  }
+}
+
+/** Returns the certificate that a host with routes on the listener gets now, if it is valid for that name. */
+export function presentedNow(state: ReadonlyState, choice: CertificateChoice, listener: string, host: string) {
+  const name = choice.chosen(listener, host, true);
+  return name !== null && coversHost(state.certificates.get(name), host) ? name : undefined;
 }

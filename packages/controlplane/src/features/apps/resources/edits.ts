@@ -9,6 +9,7 @@ import {
   merge,
   type Merged,
 } from '@flotilla/shared';
+import { siteOf } from '@flotilla/shared/apps';
 import type { StoredRoute } from '../../configuration/state/index.ts';
 import { entryOf, type Site } from './site.ts';
 
@@ -81,6 +82,25 @@ export function mergeSites(applied: Site, live: Site, wanted: Site, hasNewFilter
     return [...(isHidden ?? [])].some((key) => !wasHidden.some((keys) => keys.has(key)));
   });
   return { value, conflicts: [...new Set([...conflicts, ...ofRoutes.map((origin) => `hosts.${origin}.routes`)])] };
+}
+
+/** Discards the edits of the HTTP routes that a deferred redirect replaces. The host's HTTPS routes keep theirs. */
+export function withoutPlainCopies(applied: Site, live: Site, wanted: Site): Site {
+  const redirects = ({ hosts }: Site, origin: string): boolean =>
+    entryOf(hosts, origin)?.routes[0]?.redirect?.scheme === 'https';
+  const secure = new Set(
+    Object.entries(applied.hosts).flatMap(([origin, { routes }]) =>
+      origin.startsWith('https:') ? routes.map(siteOf) : [],
+    ),
+  );
+  const replaced = Object.entries(applied.hosts).filter(
+    ([origin, { routes }]) =>
+      origin.startsWith('http:') &&
+      routes.some((route) => secure.has(siteOf(route))) &&
+      !redirects(applied, origin) &&
+      redirects(wanted, origin),
+  );
+  return { ...live, hosts: { ...live.hosts, ...Object.fromEntries(replaced) } };
 }
 
 type Routes = ReadonlyMap<string, StoredRoute>;

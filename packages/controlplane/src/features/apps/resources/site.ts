@@ -20,7 +20,7 @@ import {
 } from '@flotilla/shared/schema';
 import { backendKey, type ReadonlyState } from '../../../state-machine/index.ts';
 import type { PoolRow } from '../../../state/rows.ts';
-import { rowsOf, type StoredRoute } from '../../configuration/state/index.ts';
+import { rowsOf, type StoredRoute, withoutAssignments } from '../../configuration/state/index.ts';
 import { isListedAnywhere } from './certificate-choice.ts';
 import { namesIn } from '../state/rows.ts';
 import type { AppRow } from '../state/tables.ts';
@@ -103,7 +103,7 @@ const storedAcme = (acme: unknown): AcmeConfig =>
 const storedPool = (pool: PoolConfig): SitePool => compact(PoolSchema, pool);
 
 function settingsOf({ name: _name, routes: _routes, ...settings }: StoredListener): SiteListener {
-  return { ...settings, tls: settings.tls && { ...settings.tls, certificates: [] } };
+  return { ...settings, tls: settings.tls && { ...withoutAssignments(settings.tls), certificates: [] } };
 }
 
 export function originsOf({ hosts, listeners }: Resources): Map<string, Origin> {

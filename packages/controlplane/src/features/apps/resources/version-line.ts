@@ -6,6 +6,7 @@ import { FlotillaError, isSame } from '@flotilla/shared';
 import type { HistoryRow, ReadonlyState } from '../../../state-machine/index.ts';
 import type { ListedVersion } from '../../configuration/index.ts';
 import { appOwner, readHistory, stateAt } from '../../configuration/state/index.ts';
+import { asOfRevision } from '../state/expansions.ts';
 import { existedAt, storedVersionAt } from '../state/lifecycle.ts';
 import { currentVersion } from '../state/rows.ts';
 import type { AppRow, VersionRow } from '../state/tables.ts';
@@ -72,11 +73,12 @@ export function readVersion(
   if (at >= (next?.revision ?? Infinity)) return undefined;
   const versions = row.versions
     .filter((version) => version.revision <= file.revision)
+    .map((version) => asOfRevision(version, at))
     .map(({ undoneRevision = Infinity, ...version }) => ({
       ...version,
       ...(undoneRevision <= at && { undoneRevision }),
     }));
-  const [past, pastRow] = [stateAt(state, at), { ...row, owns: file.owns, versions }];
+  const [past, pastRow] = [stateAt(state, at), { ...row, owns: asOfRevision(file, at).owns, versions }];
   return readLiveApp(past, routesOfApps(past, [pastRow]), pastRow);
 }
 

@@ -36,6 +36,8 @@ export interface Expansion extends Resources, Provenance {
   readonly redirectPort?: number;
   /** True if its orders have only the settings of the file and the cluster. Otherwise they keep what they have. */
   readonly isDerived?: boolean;
+  /** By host, the certificates that it had at an upgrade, if the rules would give it others. None means plain HTTP. */
+  readonly held?: Readonly<Record<string, readonly string[]>>;
 }
 
 export const appOf = ({ app }: VersionContent): App => JSON.parse(app) as App;

@@ -19,6 +19,7 @@ import {
 } from '../../configuration/state/index.ts';
 import { basisOf, keysOfChange } from './basis.ts';
 import type { AppChange, AppRecord } from './commands.ts';
+import { withExpansion } from './expansions.ts';
 import { recordUses } from './item-owners.ts';
 import { evictRemoved } from './lifecycle.ts';
 import { keyOf, type KeyKind, liveApp, namesIn, withVersion, writeApps } from './rows.ts';
@@ -54,8 +55,8 @@ function changeApps(context: Context, command: AppChange): CommandResult {
       : planConfigCommand(state, { v: 1, type: 'config.replace', document });
   if (!planned.ok) return refuse(context, 'VERSION_MISMATCH', planned.message, planned.details);
   const hasPlan = !isEmptyPlan(planned.plan);
-  const isNew = ({ name, owns, version }: AppRecord) =>
-    version !== undefined || !isSame(owns, liveApp(state, name)?.owns);
+  const isNew = ({ name, owns, version, expansion }: AppRecord) =>
+    (version ?? expansion) !== undefined || !isSame(owns, liveApp(state, name)?.owns);
   if (!hasPlan && !records.some(isNew)) return ok(context, false, false);
   const summary = [command.summary, hasPlan ? planned.summary : ''].filter((text) => text !== '').join('; ');
   const change = { type: 'delta', guard } as const;
@@ -120,10 +121,14 @@ function ownershipObstacle(state: ReadonlyState, command: AppChange): string | n
   return null;
 }
 
-function rowAfter(context: Context, { name, owns, version }: AppRecord): AppRow {
+function rowAfter(context: Context, { name, owns, version, expansion }: AppRecord): AppRow {
   const { state, index } = context;
   const row = state.apps.get(name) ?? { name, index, owns: [], versions: [] };
   const isFirst = liveApp(state, name) === undefined;
-  const next = version ? withVersion(context, row, { ...version, owns: owns ?? [], ...(isFirst && { isFirst }) }) : row;
+  const updated =
+    expansion === undefined || isFirst ? row : withExpansion(context, row, { expansion, owns: owns ?? [] });
+  const next = version
+    ? withVersion(context, row, { ...version, owns: owns ?? [], ...(isFirst && { isFirst }) })
+    : updated;
   return { ...next, index, ...(owns === null ? { removedRevision: index } : { owns }) };
 }

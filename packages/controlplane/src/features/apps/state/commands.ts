@@ -12,6 +12,8 @@ export interface AppRecord {
   readonly version?: VersionContent;
   /** Since level 12, for a rollback or an overwrite: the revision after which the versions of the app are discarded. */
   readonly discardsAfter?: number;
+  /** Replaces the expansion of the current version, because the cluster has given the same file other resources. */
+  readonly expansion?: string;
   /** The keys of the secrets and certificates that the app is allowed from now on. Like the next two, it needs feature level 12. */
   readonly uses?: readonly string[];
   /** The app whose secrets, certificates and permissions it takes over. */

@@ -2,6 +2,7 @@
 import { LEVEL_OF } from '@flotilla/shared';
 import { closed, GuardSchema, id, oneOf, since } from '@flotilla/shared/schema';
 import Type from 'typebox';
+import { recordAssignedCertificates } from '../../../migrations/apps/assigned-certificates.ts';
 import { recordItemOwners } from '../../../migrations/apps/item-owners.ts';
 import { commandSchema, countField, textField } from '../../../state/command-schema.ts';
 import type { StateFeature } from '../../../state/feature.ts';
@@ -25,6 +26,7 @@ const RecordSchema = closed({
   uses: since(LEVEL_OF.itemOwners, Type.Optional(Type.Array(textField))),
   renamedFrom: since(LEVEL_OF.itemOwners, Type.Optional(id('App.'))),
   startsOver: since(LEVEL_OF.itemOwners, Type.Optional(Type.Boolean())),
+  expansion: since(LEVEL_OF.assignedCertificates, Type.Optional(Type.String())),
 });
 
 export const appsState: StateFeature<AppChange | OwnerSet, AppsTables & OwnerTables> = {
@@ -80,7 +82,10 @@ export const appsState: StateFeature<AppChange | OwnerSet, AppsTables & OwnerTab
     undoRenamings(context, (revision) => revision > restored);
   },
   onResourceStored: recordStoredItem,
-  onLevelRaised: recordItemOwners,
+  onLevelRaised(context, previous) {
+    recordItemOwners(context, previous);
+    recordAssignedCertificates(context, previous);
+  },
   restoreError,
   digestOfApps: appsDigest,
   appOfKey: ({ appClaims }, key) => appClaims.get(key),

@@ -5,6 +5,7 @@ import type { Context } from '../../../state/context.ts';
 import type { UndoRow } from '../../../state/rows.ts';
 import type { ReadonlyState, State } from '../../../state/state.ts';
 import type { ConfigPlan } from '../../configuration/state/index.ts';
+import { asOfRevision } from './expansions.ts';
 import { currentVersion, everOwned, keyOf, liveApp, namesIn, withVersion, writeApps } from './rows.ts';
 import { forgetApps } from './succession.ts';
 import type { AppRow, VersionRow } from './tables.ts';
@@ -103,7 +104,7 @@ export function restoreAppsOf(context: Context, revision: number): void {
     if ((removedRevision ?? Infinity) <= revision) return [];
     const [version, current] = [storedVersionAt(row, revision), currentVersion(row)];
     // If the version of that time is no longer stored, the differences from the current one count as edits.
-    const { app, expansion, owns } = version ?? { ...current, owns: row.owns };
+    const { app, expansion, owns } = version ? asOfRevision(version, revision) : { ...current, owns: row.owns };
     if (!existedAt(row, revision) || !hasResources({ ...row, owns }))
       return removedRevision === undefined ? removed(row, index) : [];
     if (removedRevision === undefined && app === current.app && expansion === current.expansion) return [];

@@ -11,12 +11,19 @@ export interface VersionContent {
   readonly restores?: number;
 }
 
+export interface ReplacedExpansion extends Pick<VersionRow, 'expansion' | 'owns'> {
+  /** The revision of the update. */
+  readonly untilRevision: number;
+}
+
 export interface VersionRow extends VersionContent {
   readonly revision: number;
   readonly at: number;
   readonly author: string;
   /** The keys that the app gets back if a guard undoes the next version. */
   readonly owns: readonly string[];
+  /** What the version had before the leader updated it, oldest first. */
+  readonly replaced?: readonly ReplacedExpansion[];
   /** Set if the app did not exist before. */
   readonly isFirst?: true;
   /** The revision with which a guard has undone this version. */

@@ -1,12 +1,14 @@
 /** Changes apps as the API does, but directly on a state machine, without admission and without a network. */
 import { type AppDetail, FlotillaError } from '@flotilla/shared';
-import type { GuardSettings } from '@flotilla/shared/schema';
+import type { AcmeConfig, GuardSettings } from '@flotilla/shared/schema';
 import type { CommandOk } from '../../../state-machine/index.ts';
 import { type TestCommand, TestLog } from '../../../state-machine/testing/log.ts';
+import { certificateId } from '../../acme/state/index.ts';
 import { canonicalConfig } from '../../configuration/index.ts';
 import { type ConfigCommand, planDeltaRows } from '../../configuration/state/index.ts';
 import type { NodePorts } from '../resources/client-ports.ts';
 import { affectedBy, effectsOfProposal, judgeCommand, refuseAffected } from '../gate/gate.ts';
+import { AppFollower } from '../follow/follower.ts';
 import { keepApps } from '../cluster-file/keep-apps.ts';
 import { maintenanceFilter, type MaintenancePage } from '../resources/maintenance.ts';
 import { invalidApps, parseApp } from '../input/parse.ts';
@@ -30,8 +32,11 @@ export interface AppLogOptions extends Pick<Options, 'edits' | 'exact' | 'source
   readonly author?: string;
 }
 
+const SETTLE_MAX_COUNT = 100;
+
 export class AppLog extends TestLog {
   node: NodePorts = { nodeId: 'n1', portOffset: 0 };
+  #follower: AppFollower | undefined;
 
   constructor(level?: number) {
     super(level);
@@ -105,6 +110,28 @@ export class AppLog extends TestLog {
     const affectedApps = judgeCommand(this.state, { v: 1, ...command } as ConfigCommand, { changeApps });
     refuseAffected(affectedApps);
     return { affectedApps, ...this.must(command) };
+  }
+
+  /** Does what the leader does until all apps are up to date. Returns the number of its writes. */
+  settle(): number {
+    this.#follower ??= new AppFollower(this.node);
+    for (let count = 0; count < SETTLE_MAX_COUNT; ) {
+      const update = this.#follower.next(this.state);
+      if (update !== null) this.must(update);
+      else if (this.#follower.isSettled(this.state)) return count;
+      count += Number(update !== null);
+    }
+    throw new Error('the updates of apps do not end');
+  }
+
+  /** Lets the CA issue a certificate for an order. */
+  issue(name: string, { certPem, keyPem }: { readonly certPem: unknown; readonly keyPem: unknown }): void {
+    const id = certificateId(this.state.certificates.get(name)?.acme as AcmeConfig);
+    this.must({ type: 'acme.begin', id });
+    const attempt = this.state.acmeOrders.get(id)?.attempt ?? 0;
+    this.must({ type: 'acme.step', id, attempt, keyPem: String(keyPem) });
+    const times = { notBeforeMs: 0, notAfterMs: Date.now() + 1e9, renewAtMs: Date.now() + 1e8, holdMs: 0 };
+    this.must({ type: 'acme.issued', id, attempt, certPem: String(certPem), ...times });
   }
 
   describe(name: string): AppDetail {

@@ -19,6 +19,7 @@ import Type from 'typebox';
 import { textField } from '../../../state/command-schema.ts';
 import { clusterLevel } from '../../../state/feature-level.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
+import { type Assignment, AssignmentSchema, withAssignment, withoutAssignments } from './assignments.ts';
 import { withoutConflicts } from './config-commands.ts';
 import { emptyPlan, planOrder, planRowsOfItem } from './config-plan.ts';
 import { readDocument } from './history.ts';
@@ -47,6 +48,7 @@ export interface Delta extends Readonly<Record<DeltaList, readonly unknown[]>> {
   readonly removed: Readonly<Record<DeltaList, readonly string[]>>;
   /** Certificates that leave the listeners, but stay stored. Only clusters with tokens for apps have these. */
   readonly unlisted?: readonly string[];
+  readonly assignments?: readonly Assignment[];
 }
 
 const [names, items] = [Type.Array(id('A name.')), Type.Array(Type.Unknown())];
@@ -59,6 +61,7 @@ export const DeltaSchema = closed({
   wholeListeners: names,
   removed: closed({ listeners: names, pools: names, certificates: names }),
   unlisted: since(LEVEL_OF.apiTokens, Type.Optional(names)),
+  assignments: since(LEVEL_OF.assignedCertificates, Type.Optional(Type.Array(AssignmentSchema))),
 });
 
 export const EMPTY_DELTA: Delta = {
@@ -133,7 +136,10 @@ function* planListeners(
     const own = routesByHost(part?.routes ?? [], hosts);
     const wanted = new Map(delta.hosts.map((host) => [host, own.get(host) ?? []]));
     const routes = hosts.size === 0 ? (row?.routes ?? []) : replaceRoutes(row?.routes ?? [], wanted);
-    const tls = settings.tls && withCertificates(settings.tls, gone, part?.tls ?? null);
+    const listing = settings.tls && withCertificates(settings.tls, gone, part?.tls ?? null);
+    const assignment = delta.assignments?.find(({ listener }) => listener === name);
+    const isUntouched = listing === null || (listing === row?.tls && assignment === undefined);
+    const tls = isUntouched ? listing : withAssignment(listing, row?.tls ?? null, assignment);
     if (Math.max(routes.length, tls?.certificates.length ?? 0) > ROUTES_MAX_COUNT)
       yield problem(`can have at most ${ROUTES_MAX_COUNT} routes, and as many certificates`);
     if (row !== undefined && delta.removed.listeners.includes(name)) {
@@ -176,7 +182,11 @@ function isValidAlone(state: ReadonlyState, { plan, parts }: Extract<DeltaRows, 
     if (row === null) return isValid('listeners', name, undefined);
     const part = parts.get(name);
     const certificates = [...(row.tls?.certificates.slice(0, 1) ?? []), ...(part?.tls?.certificates ?? [])];
-    const changed = { ...row, tls: row.tls && { ...row.tls, certificates }, routes: part?.routes ?? [] };
+    const changed = {
+      ...row,
+      tls: row.tls && { ...withoutAssignments(row.tls), certificates },
+      routes: part?.routes ?? [],
+    };
     return isValid('listeners', name, complete(ListenerSchema, changed));
   };
   const isValidCertificate = ([name, row]: readonly [string, ConfigPlan['certificates'][string]]): boolean => {

@@ -30,6 +30,10 @@ function childrenOf(value: unknown, name = ''): ReadonlyMap<string, unknown> | n
 const isCertificateList = (path: readonly string[]): boolean =>
   path.length === 4 && path[0] === 'listeners' && path[2] === 'tls' && path[3] === 'certificates';
 
+/** These maps are absent while they are empty, but each of their entries is a value of its own. */
+const isAssignmentMap = (path: readonly string[]): boolean =>
+  path.length === 4 && path[0] === 'listeners' && path[2] === 'tls' && ['assigned', 'reserved'].includes(path[3] ?? '');
+
 /** Returns null if a name is repeated. Such a list is one value. */
 function namesOf(value: unknown): ReadonlyMap<string, unknown> | null {
   if (!Array.isArray(value)) return null;
@@ -49,6 +53,7 @@ export function findEdits(before: unknown, after: unknown, how: Comparison, path
   // Documents, their lists, listeners and lists of routes can be large, and share their unchanged parts.
   const isLarge = path.length < 2 || (path[0] === 'listeners' && path.length < 4);
   if (isLarge ? before === after : isSame(before, after)) return [];
+  if (isAssignmentMap(path) && !(before && after)) return findEdits(before ?? {}, after ?? {}, how, path);
   if (before === undefined) return [{ path }];
   if (isKeyItem(path)) return [{ path, revision: how.revision }];
   const isNames = how.splitsCertificates === true && isCertificateList(path);
@@ -89,7 +94,8 @@ export function revertEdits<T>(current: T, edits: readonly Edit[], depth = 0): T
 function revertChildren<T>(value: T, inner: readonly Edit[], depth: number): T {
   const parent = inner[0]?.path.slice(0, depth);
   if (parent === undefined) return value;
-  const present = isCertificateList(parent) ? namesOf(value) : childrenOf(value, parent.at(-1));
+  const isMap = isAssignmentMap(parent);
+  const present = isCertificateList(parent) ? namesOf(value) : childrenOf(isMap ? (value ?? {}) : value, parent.at(-1));
   if (present === null) return value;
   const children = new Map(present);
   let order = new Set(present.keys());
@@ -102,6 +108,7 @@ function revertChildren<T>(value: T, inner: readonly Edit[], depth: number): T {
   }
   const keys = [...new Set([...order, ...children.keys()])].filter((key) => children.get(key) !== undefined);
   const entries = keys.map((key) => [key, children.get(key)] as const);
+  if (isMap && entries.length === 0) return undefined as T;
   return (Array.isArray(value) ? entries.map(([, item]) => item) : Object.fromEntries(entries)) as T;
 }
 

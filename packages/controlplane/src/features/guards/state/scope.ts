@@ -3,7 +3,12 @@ import { commonPortCount, isSame, LEVEL_OF, routeId, spliceBetween, type StoredL
 import { namesUsedBy, type RouteConfig, routeSpec, secretsOfPool, transportOf } from '@flotilla/shared/schema';
 import { clusterLevel } from '../../../state/feature-level.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
-import { certificateNames, mergeRoutes, readProvidedRoutes } from '../../configuration/state/index.ts';
+import {
+  certificateNames,
+  mergeRoutes,
+  readProvidedRoutes,
+  withoutAssignments,
+} from '../../configuration/state/index.ts';
 import type { RowChange } from './tables.ts';
 
 export interface AffectedRoute {
@@ -184,7 +189,7 @@ const settingsOf = (listener: StoredListener | undefined) =>
   listener && {
     ...listener,
     routes: [],
-    tls: listener.tls && { ...listener.tls, certificates: [], certificateByName: undefined },
+    tls: listener.tls && { ...withoutAssignments(listener.tls), certificates: [], certificateByName: undefined },
   };
 
 /** Returns the routes that may share requests with a changed one, or null if all routes must be compared. */

@@ -7,7 +7,7 @@ import { replaceRoutes, routesByHost, servesHttp, siteOf, widerHosts } from '@fl
 import type { Context } from '../../../state/context.ts';
 import { clusterLevel } from '../../../state/feature-level.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
-import { type ConfigPlan, KINDS } from '../../configuration/state/index.ts';
+import { type ConfigPlan, KINDS, withoutAssignments } from '../../configuration/state/index.ts';
 import { CREATED, type Edit, findEdits, ORDER, REMOVED } from './edits.ts';
 
 type Listener = Config['listeners'][number];
@@ -22,7 +22,7 @@ const isOn = (name: string | undefined, { path }: Edit): boolean => path[0] === 
 function emptied(state: ReadonlyState, listener: Listener): Listener | null {
   const { name, port, protocol, tls } = listener;
   if (!servesHttp(listener)) return null;
-  const empty = { ...listener, tls: tls && { ...tls, certificates: [] }, routes: [] };
+  const empty = { ...listener, tls: tls && { ...withoutAssignments(tls), certificates: [] }, routes: [] };
   const plain = KINDS.listeners.validate({ name, port, protocol, tls: tls && {} }, clusterLevel(state), state);
   // Validation also fills in the fields of later feature levels. Only the stored form is the same in every version.
   return plain.ok && isSame(KINDS.listeners.row(plain.value), KINDS.listeners.row(empty)) ? empty : null;

@@ -1,0 +1,120 @@
+/**
+ * Adds the certificates that apps need to a listener of a cluster file. The listener offers only those that the file
+ * lists. Any other stays for the hosts that have it now, until the leader has given them a successor.
+ */
+import { type Config, LEVEL_OF, type StoredListener } from '@flotilla/shared';
+import { type Listener, namesOf, siteOf, wildcardOf } from '@flotilla/shared/apps';
+import { clusterLevel, type ReadonlyState } from '../../../state-machine/index.ts';
+import { servedCertificate } from '../../configuration/state/index.ts';
+import { ownerOfItem } from '../owners/owner-of.ts';
+import {
+  assignedOn,
+  type CertificateChoice,
+  isReserved,
+  positionOn,
+  serverNames,
+} from '../resources/certificate-choice.ts';
+import type { Origin } from '../resources/site.ts';
+import { keyOf } from '../state/rows.ts';
+
+type Tls = NonNullable<Listener['tls']>;
+
+interface Surroundings {
+  readonly state: ReadonlyState;
+  readonly choice: CertificateChoice;
+  readonly config: Config;
+}
+
+interface Insertion {
+  /** The stored listener from which the origins come. */
+  readonly row: StoredListener;
+  readonly origins: readonly Origin[];
+  /** The listener of the document, which has their routes already. */
+  readonly listener: Partial<Listener>;
+}
+
+export function withCertificatesOfApps(around: Surroundings, insertion: Insertion): Tls {
+  const { state } = around;
+  const { row, origins, listener } = insertion;
+  const listed = listener.tls?.certificates ?? [];
+  const assigned = assignedCertificates(around, insertion);
+  const owners = new Set(origins.map(({ host }) => state.appClaims.get(keyOf('host', host))));
+  const used = new Set([...assigned.values()].flat());
+  const stored = row.tls?.certificates ?? [];
+  const needed = stored.filter(
+    (name) => used.has(name) || owners.has(state.appClaims.get(keyOf('certificate', name)) ?? ''),
+  );
+  // A listener needs a certificate, and a host that none covers gets the first.
+  const lacksDefault = listed.length === 0 && origins.some(({ host }) => around.choice.chosen(row.name, host) === null);
+  const all = [...new Set([...listed, ...(lacksDefault ? stored.slice(0, 1) : []), ...needed])];
+  const positions = listed.map((name) => positionOn(row, name));
+  const isInOrder = positions.every((position, at) => position > (positions[at - 1] ?? -1));
+  const byName = listener.tls?.certificateByName;
+  const hosts = new Set(origins.map(({ host }) => host));
+  const mapped = Object.entries(row.tls?.certificateByName ?? {}).filter(
+    ([host, name]) => hosts.has(host) && all.includes(name),
+  );
+  const tls = {
+    ...listener.tls,
+    certificates: isInOrder ? all.toSorted((a, b) => positionOn(row, a) - positionOn(row, b)) : all,
+    ...(byName && { certificateByName: { ...Object.fromEntries(mapped), ...byName } }),
+  };
+  if (clusterLevel(state) < LEVEL_OF.assignedCertificates) return tls;
+  const reserved = all.flatMap((name) => {
+    const reason =
+      listed.includes(name) && !state.appClaims.has(keyOf('certificate', name))
+        ? undefined
+        : reservationOf(around, row, name);
+    return reason === undefined ? [] : [[name, reason] as const];
+  });
+  return {
+    ...tls,
+    ...nonEmpty('assigned', inStoredOrder(row.tls?.assigned, [...assigned], listener.tls?.assigned)),
+    ...nonEmpty('reserved', inStoredOrder(row.tls?.reserved, reserved, listener.tls?.reserved)),
+  };
+}
+
+/** Returns the entries that stay, and new ones for the hosts whose certificate the document no longer offers. */
+function assignedCertificates({ state, choice, config }: Surroundings, { row, origins, listener }: Insertion) {
+  const listed = new Set(listener.tls?.certificates);
+  const offers = config.certificates.filter(({ name }) => listed.has(name));
+  const namesIn = (items: typeof offers) => new Set(items.flatMap((item) => serverNames(item)));
+  const ready = namesIn(offers.filter(({ name, acme }) => !acme || servedCertificate(state, name) !== undefined));
+  const isCovered = (host: string): boolean => ready.has(host) || ready.has(wildcardOf(host));
+  const assigned = new Map<string, readonly string[]>();
+  for (const { host } of origins) {
+    const entry = assignedOn(row, host);
+    const current = choice.chosen(row.name, host, true) ?? choice.chosen(row.name, host);
+    const isWithdrawn = current !== null && !listed.has(current) && !state.appClaims.has(keyOf('certificate', current));
+    if (entry.length > 0) assigned.set(host, entry);
+    else if (isWithdrawn && !isCovered(host)) assigned.set(host, [current]);
+  }
+  // A site of the cluster or of a provider keeps what it had borrowed before an upgrade, until the cluster offers it one.
+  const borrowers = Object.keys(row.tls?.assigned ?? {}).filter((host) => !state.appClaims.has(keyOf('host', host)));
+  const provided = borrowers.length === 0 ? [] : Array.from(state.providedRoutes.entries(), ([, { route }]) => route);
+  const sites = new Set(borrowers.length === 0 ? [] : [...(listener.routes ?? []), ...provided].map(siteOf));
+  for (const host of borrowers) if (sites.has(host) && !isCovered(host)) assigned.set(host, assignedOn(row, host));
+  return assigned;
+}
+
+/** Returns why a certificate that the document does not offer is reserved. Most that apps own need not be. */
+function reservationOf({ state, config }: Surroundings, row: StoredListener, name: string) {
+  if (state.appClaims.has(keyOf('certificate', name))) return isReserved(row, name) ? 'apps' : undefined;
+  const isOfApp = ownerOfItem(state, keyOf('certificate', name)).kind === 'app';
+  if (isOfApp || namesOf(config.certificates).includes(name)) return 'apps';
+  const wasOffered = !isReserved(row, name) || state.certificates.get(name)?.acme !== undefined;
+  return wasOffered ? 'removed' : (row.tls?.reserved?.[name] ?? 'apps');
+}
+
+/** The stored order is kept, so that an unchanged document changes nothing. The entries of the document prevail. */
+function inStoredOrder<T>(
+  stored: object | undefined,
+  entries: readonly (readonly [string, T])[],
+  given: Readonly<Record<string, T>> = {},
+): Record<string, T> {
+  const all = new Map([...entries, ...Object.entries(given)]);
+  const keys = new Set([...Object.keys(stored ?? {}).filter((key) => all.has(key)), ...all.keys()]);
+  return Object.fromEntries(Array.from(keys, (key) => [key, all.get(key) as T]));
+}
+
+const nonEmpty = (field: string, entries: object) => (Object.keys(entries).length === 0 ? {} : { [field]: entries });
