@@ -78,6 +78,11 @@ export class Company {
     return company;
   }
 
+  /** Whether secrets and certificates have recorded owners, which release 0.9.0 lacks. */
+  get hasOwners(): boolean {
+    return this.hasPublicApps;
+  }
+
   /** Whether apps have the field `public`, which release 0.9.0 lacks. */
   get hasPublicApps(): boolean {
     return !readFileSync(join(this.code, 'package.json'), 'utf8').includes('"version": "0.9.');

@@ -4,6 +4,7 @@ import { ADMIN_STEPS, APP_STEPS, type Feature, FEATURES, type Features, NODE_STE
 export const USED_COMMANDS = [
   ...['apply', 'get', 'delete', 'rollback', 'route', 'purge', 'maintenance', 'weight', 'deploy', 'shift', 'block'],
   ...['certs put', 'certs renew', 'secrets set', 'tokens create', 'tokens revoke', 'members remove'],
+  ...['secrets move', 'certs move'],
   ...['drain', 'undrain', 'may-stop', 'transfer', 'rolling-restart', 'rotate', 'backup', 'restore'],
 ] as const;
 
@@ -35,7 +36,7 @@ export const UNUSED_COMMANDS: Readonly<Record<string, readonly string[]>> = {
   ],
   'visitors cannot see its effect': ['notify test', 'certs account change-key', 'certs reseal', 'voters', 'lock'],
   'it only changes what a token may do': ['secrets', 'certs'].flatMap((group) =>
-    ['allow', 'disallow', 'move'].map((verb) => `${group} ${verb}`),
+    ['allow', 'disallow'].map((verb) => `${group} ${verb}`),
   ),
   'it needs virtual addresses, locations or a provider': [
     ...['steering', 'sites', 'sites drain', 'sites undrain', 'providers list', 'providers remove', 'backend-setup'],

@@ -149,14 +149,14 @@ export async function remove(site: Site): Promise<void> {
 
 export async function changePassword(site: Site): Promise<void> {
   site.allow({ password: `p${site.intents.length}` });
-  await site.must(...site.uploads()[0]!);
+  await site.store(site.uploads()[0]!);
   await site.confirm('truthful');
 }
 
 export async function renew(site: Site): Promise<void> {
   if (site.spec.certificate === 'uploaded') {
     site.allow({ serial: await site.issue() });
-    await site.must(...site.uploads().at(-1)!);
+    await site.store(site.uploads().at(-1)!);
     return site.confirm('truthful');
   }
   const before = await site.serials();

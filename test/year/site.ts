@@ -291,21 +291,26 @@ export class Site implements Person {
     return [...(spec.login === 'basic' ? [secret] : []), ...(spec.certificate === 'uploaded' ? [certificate] : [])];
   }
 
-  /** Asks the admin to delete an unused secret that the manual does not give to this team, and stores it again. */
+  /** Runs one of `uploads`, and follows the advice if it is refused because of its owner. */
+  async store(upload: [Command, ...string[]], ...options: string[]): Promise<void> {
+    const [command, name = '', ...args] = [...upload, ...options];
+    const result = await this.company.insist(() => this.run(command, name, ...args));
+    if (result.text.includes('this token has several apps')) args.push('--app', this.name);
+    else if (!result.text.includes('belongs to somebody else')) return void succeeded(command, result);
+    else if (!this.company.hasOwners) await this.company.must('delete', 'secret', name);
+    else await this.company.must(command === 'certs put' ? 'certs move' : 'secrets move', name, '--app', this.name);
+    await this.must(command, name, ...args);
+  }
+
+  /** A rollback can need a secret that the admin or a former team has stored. */
   async claimSecret(): Promise<void> {
-    if (!this.hasForeignSecret || this.spec.login !== 'basic') return;
-    const upload = this.uploads()[0]!;
-    const { text } = await this.company.insist(() => this.run(...upload));
-    if (!text.includes('belongs to somebody else')) return;
-    await this.company.must('delete', 'secret', secretOf(this.name));
-    await this.must(...upload);
-    this.hasForeignSecret = false;
+    if (this.hasForeignSecret && this.spec.login === 'basic') await this.store(this.uploads()[0]!);
+    this.hasForeignSecret &&= this.spec.login !== 'basic';
   }
 
   /** Does what the team's pipeline does after each commit. */
   async runPipeline(...options: string[]): Promise<void> {
-    await this.claimSecret();
-    for (const upload of this.uploads()) await this.must(...upload);
+    for (const upload of this.uploads()) await this.store(upload);
     await this.must('apply', ...this.file(), '--timeout', '60s', ...options);
   }
 }
