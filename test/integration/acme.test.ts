@@ -192,7 +192,7 @@ it('keeps a site on HTTP while `expose` gets no certificate, and then redirects 
     1,
     ['invalidContact', '--acme-email'],
   ]);
-  expect(await location()).toBe('http://www.acme.test/live');
+  expect(await location()).toBeUndefined();
   const done = await expose('--acme-email', 'moved@example.com');
   expect(done.code, done.stderr).toBe(0);
   expect(await location()).toBe(`https://${host}:8081/live`);

@@ -61,6 +61,17 @@ async function visit(host: string, path = '/'): Promise<unknown> {
   return response.statusCode === 200 ? JSON.parse(body).backend : response.statusCode;
 }
 
+/** Adds a site that is not an app. */
+async function addSite(host: string, pool: string, id: string): Promise<void> {
+  await node.call('PUT', `/v1/pools/${pool}`, { body: { backends: [backend(id)] } });
+  await run(0, 'route', `web/${host}`, JSON.stringify({ match: { host }, pool, public: true }));
+}
+
+const expose = (code: number, host: string, ids: string[], ...args: string[]): Promise<string> => {
+  const to = ids.map((id) => backend(id).address).join();
+  return run(code, 'expose', host, '--to', to, '--http-port', `${WEB_PORT}`, ...args);
+};
+
 const weightOf = async (pool: string): Promise<number> =>
   (await node.call('GET', `/v1/pools/${pool}/backends/b1`)).body.weight;
 
@@ -234,11 +245,41 @@ it('follows a change of upstream.tls at once, in Serving and in the problems', a
 });
 
 it('prints a file for a running site, and applies it only with --take-over', async () => {
-  await run(0, 'expose', 'old.test', '--to', backend('b2').address, '--http-port', `${WEB_PORT}`);
+  await addSite('old.test', 'old-test', 'b2');
   const file = write('old.yaml', (await node.run('get', 'app', 'old.test')).stdout);
   expect(await apply(1, file, '--overwrite')).toContain('add --take-over');
   await apply(0, file, '--take-over');
   expect([await visit('old.test'), await run(0, 'apps')]).toEqual(['b2', expect.stringMatching(/^old-test /m)]);
+});
+
+it('turns a site into an app with `expose`, and keeps its weights, routes and maintenance when that is repeated', async () => {
+  await addSite('quick.test', 'quick', 'b3');
+  expect(await expose(0, 'quick.test', ['b3', 'b4'], '--public')).toContain('quick.test becomes app quick');
+  expect(await expose(0, 'quick.test', ['b3', 'b4'])).toContain('no changes');
+  await run(0, 'weight', 'quick/b3', '50');
+  await run(0, 'weight', `quick/${backend('b4').address}`, '20');
+  await run(0, 'route', 'web/gone', '{match: {host: quick.test, pathPrefix: /gone}, respond: {status: 410}}');
+  await run(0, 'maintenance', '--app', 'quick');
+  await expose(0, 'quick.test', ['b3']);
+  expect(await visit('quick.test')).toBe(503);
+  await run(0, 'maintenance', '--app', 'quick', '--end');
+  await waitFor('the site to open', async () => (await visit('quick.test')) === 'b3');
+  expect(await visit('quick.test', '/gone')).toBe(410);
+  expect((await node.call('GET', '/v1/pools/quick')).body.backends).toMatchObject([{ id: 'b3', weight: 50 }]);
+  expect((await node.call('GET', '/v1/listeners/web/routes/quick.test')).body).toMatchObject({ pool: 'quick' });
+
+  await apply(0, write('quick.yaml', (await node.run('get', 'app', 'quick.test')).stdout));
+  expect(await expose(1, 'quick.test', ['b3'])).toContain('applied from a file');
+  await run(0, 'delete', 'app', 'quick');
+});
+
+it('refuses to expose a backend that is protected under another name, unless the site is public', async () => {
+  const filters = [{ type: 'deny', when: { pathPrefix: '/admin' } }];
+  await apply(0, fileOf('closed', { backends: [backend('b4')], filters }));
+  expect(await expose(1, 'alias.test', ['b4'])).toContain('--public');
+  expect(await visit('alias.test', '/admin')).toBe(503);
+  await expose(0, 'alias.test', ['b4'], '--public');
+  for (const app of ['alias-test', 'closed']) await run(0, 'delete', 'app', app);
 });
 
 it('applies all apps of a directory or none, with the locations of errors, and keeps an app without a file', async () => {

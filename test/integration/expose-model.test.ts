@@ -4,18 +4,19 @@ import { loadExpose } from '@flotilla/cli/testing';
 import { compileListener, decideRoute, routeQuery } from '@flotilla/dataplane/table';
 import type { Config } from '@flotilla/shared';
 import {
+  type App,
   choosePlacement,
   describeSite,
   type Document,
   expandApp,
   replaceResources,
-  viewOf,
 } from '@flotilla/shared/apps';
-import { routeSpec } from '@flotilla/shared/schema';
+import { accessView, openedPaths } from '@flotilla/shared/runtime';
+import { routeSpec, validateConfig } from '@flotilla/shared/schema';
 import { CERTIFICATE_ONE, CERTIFICATE_TWO, freshSeed, rounds } from '@flotilla/shared/testing';
 import { SeededRandom } from '../harness/random.ts';
 
-const { expose, stored } = await loadExpose();
+const { collectTargets, findLostRule, firstApp, withOptions } = await loadExpose();
 
 const CASES_COUNT = rounds(500, 5_000);
 /** The third part of a backend's address identifies its application. */
@@ -27,6 +28,13 @@ const [OFFICE, OUTSIDE, BLOCKED] = ['10.1.0.1', '203.0.113.1', '198.51.100.1'];
 const NETWORK = ['10.1.0.0/16'];
 const LOGIN = { type: 'basic-auth', users: 'staff' };
 const ONLY_OFFICE = { type: 'deny', when: { not: [{ clientIp: NETWORK }] } };
+
+/** Validates a document and adds its defaults, as the cluster does. */
+function stored(document: object): Document {
+  const result = validateConfig(document);
+  if (!result.ok) throw new Error(JSON.stringify(result.errors));
+  return result.config;
+}
 
 /** Returns the routes of one site, or without a host, those of a recipe for all hosts. */
 function siteRoutes(random: SeededRandom, host: string | null, pool: string): object[] {
@@ -139,22 +147,57 @@ const isBelow = (site: string, host: string): boolean =>
 
 /**
  * Returns the requests that get to a backend with fewer rules than any request for that path has needed. A site that sends
- * `/ws` elsewhere does not protect it thereby, so that path counts only for the chat.
+ * `/ws` elsewhere does not protect it thereby, so that path counts only for the chat. As for any write, a site's own
+ * rule may take the place of another, and a list of blocked clients makes no path private.
  */
 function openings(before: readonly Exchange[], after: readonly Exchange[]): string[] {
-  return after.flatMap((now) =>
-    now.backends.flatMap((backend) => {
-      const ways = before.filter(({ path, backends }) => path === now.path && backends.includes(backend));
-      const isAsOpen = ({ client, needs }: Exchange): boolean =>
-        (client === now.client || now.client === OFFICE) && needs.every((need) => now.needs.includes(need));
-      const isDiverted = now.path === '/ws' && backend !== '10.0.1.1:80';
-      return isDiverted || ways.length === 0 || ways.some(isAsOpen) ? [] : keyOf(now);
-    }),
-  );
+  return after
+    .filter(({ client }) => client !== BLOCKED)
+    .flatMap((now) =>
+      now.backends.flatMap((backend) => {
+        const ways = before.filter(({ path, backends }) => path === now.path && backends.includes(backend));
+        const isAsOpen = ({ client, needs }: Exchange): boolean =>
+          (client === now.client || now.client === OFFICE) && needs.every((need) => now.needs.includes(need));
+        const isDiverted = now.path === '/ws' && backend !== '10.0.1.1:80';
+        const outside = after.find((other) => keyOf(other) === keyOf({ ...now, client: OUTSIDE }));
+        const hasOwnRule = now.needs.length > 0 || outside?.result === '403';
+        return isDiverted || hasOwnRule || ways.length === 0 || ways.some(isAsOpen) ? [] : keyOf(now);
+      }),
+    );
 }
 
-it('changes no other host, opens no protected path, and keeps the special routes of an application', () => {
-  const seen = { usual: 0, refusedUsual: 0, refused: 0, special: 0, protectedOnNewPort: 0, alias: 0, dropped: 0 };
+function withApp(document: Document, app: App): Document {
+  const cluster = {
+    ...document,
+    nowMs: 0,
+    mayShare: () => true,
+    isIssued: () => true,
+    ownerOfListener: () => undefined,
+  };
+  const resources = expandApp(app, choosePlacement(app, cluster));
+  return stored(replaceResources(document, resources, resources));
+}
+
+/** Returns the port of the site and the new configuration, or the step that refuses the change. */
+function expose(document: Document, host: string, options: Parameters<typeof withOptions>[1]) {
+  let app: App;
+  try {
+    app = withOptions(firstApp(document, host, options, []), options);
+  } catch (error) {
+    if (String(error).includes('cannot become an app')) return 'notDescribed';
+    throw error;
+  }
+  const place = app.certificate
+    ? ({ protocol: 'https', port: app.httpsPort ?? 443 } as const)
+    : ({ protocol: 'http', port: app.httpPort ?? 80 } as const);
+  if (findLostRule(document, { ...place, host, address: null }, options) !== null) return 'lostRule';
+  const changed = withApp(document, app);
+  const isOpened = openedPaths(accessView(document), accessView(changed)).next().done !== true;
+  return isOpened ? 'refusedByCluster' : { port: place.port, changed };
+}
+
+it('changes no other host and opens no protected path with the app of `expose`', () => {
+  const seen = { notDescribed: 0, lostRule: 0, refusedByCluster: 0, accepted: 0 };
   for (let index = 0; index < CASES_COUNT; index++) {
     const random = new SeededRandom(freshSeed(index));
     const isUsual = random.chance(0.5);
@@ -169,18 +212,10 @@ it('changes no other host, opens no protected path, and keeps the special routes
     const https = { certificate: 'one' };
     const options = random.pick([{}, {}, https, https, { plainHttp: true }, { ...https, httpsPort: 8443 }]);
     const context = `case ${index}: expose ${site} --to ${to.join()} ${JSON.stringify(options)}`;
-    if (isUsual) seen.usual++;
-    let edit;
-    try {
-      edit = expose(document, site, to.join(), options);
-    } catch (error) {
-      if (!String(error).includes('so nothing was changed')) throw new Error(context, { cause: error });
-      seen.refused++;
-      if (isUsual) seen.refusedUsual++;
-      continue;
-    }
-    const { port, warnings } = edit;
-    const after = exchangesOf(edit.document);
+    const result = expose(document, site, { ...options, to: collectTargets(to.join()) });
+    seen[typeof result === 'string' ? result : 'accepted']++;
+    if (typeof result === 'string') continue;
+    const after = exchangesOf(result.changed);
     const afterByKey = new Map(after.map((exchange) => [keyOf(exchange), exchange]));
     const others = before.filter(({ host }) => !isBelow(site, host));
     expect(
@@ -188,40 +223,11 @@ it('changes no other host, opens no protected path, and keeps the special routes
       context,
     ).toEqual(others);
     expect(openings(before, after), context).toEqual([]);
-    for (const listener of site === '*.a.test' ? edit.document.listeners : []) {
-      const previous = document.listeners.find(({ name }) => name === listener.name);
-      const main = previous && viewOf(previous, 'www.a.test').main;
-      if (main?.match?.host !== 'www.a.test') continue;
-      expect(viewOf(listener, 'www.a.test').main, context).toEqual(main);
-    }
-
-    const name = site.replace('*', 'x');
-    const page = (at: number): Exchange => ({ ...after[0]!, port: at, host: name, path: '/page', client: OFFICE });
-    expect(afterByKey.get(keyOf(page(port)))?.backends.toSorted(), context).toEqual(to);
-    // The routes of the new port come first, if it has any for the name or the application.
-    const hasRoutes = before.some((old) => old.port === port && old.host === name && old.backends.length > 0);
-    const from = hasRoutes || document.listeners.length > 1 ? port : 80;
-    const served = before.filter((old) => old.port === from && old.host === name && old.client === OFFICE);
-    const main = served.find(({ path }) => path === '/page')?.backends[0];
-    const hasOneSource =
-      from !== port ||
-      !document.listeners.some(
-        (other) => other.port !== port && other.routes.some(({ match }) => match?.host === site),
-      );
-    const isSameApplication = isUsual && hasOneSource && main !== undefined && to.includes(main);
-    for (const old of isSameApplication ? served : []) {
-      const now = afterByKey.get(keyOf({ ...old, port }))!;
-      const backends = old.backends[0] === main ? to : old.backends;
-      expect({ ...now, backends: now.backends.toSorted() }, context).toEqual({ ...old, port, backends });
-      if (old.backends[0] !== main || old.bodyLimit) seen.special++;
-      if (from !== port && old.needs.length > 0) seen.protectedOnNewPort++;
-    }
-    if (warnings.some((text) => text.includes('which has the same backends'))) seen.alias++;
-    if (warnings.some((text) => text.includes('no longer applies'))) seen.dropped++;
+    const page = { ...after[0]!, port: result.port, host: site.replace('*', 'x'), path: '/page', client: OFFICE };
+    expect(afterByKey.get(keyOf(page))?.backends.toSorted(), context).toEqual(to);
   }
-  for (const kind of ['refused', 'special', 'protectedOnNewPort', 'alias', 'dropped'] as const)
-    expect(seen[kind], kind).toBeGreaterThan(0);
-  expect(seen.refusedUsual).toBeLessThan(seen.usual * 0.05);
+  for (const [kind, count] of Object.entries(seen)) expect(count, kind).toBeGreaterThan(0);
+  expect(seen.accepted).toBeGreaterThan(CASES_COUNT / 3);
 });
 
 it('describes a site as an app whose expansion changes no response', () => {
@@ -233,15 +239,7 @@ it('describes a site as an app whose expansion changes no response', () => {
     if (!described.ok) continue;
     describedCount++;
     const { app } = described;
-    const cluster = {
-      ...document,
-      nowMs: 0,
-      mayShare: () => true,
-      isIssued: () => true,
-      ownerOfListener: () => undefined,
-    };
-    const resources = expandApp(app, choosePlacement(app, cluster));
-    const taken = stored(replaceResources(document, resources, resources));
+    const taken = withApp(document, app);
     expect(exchangesOf(taken), `case ${index}: ${JSON.stringify(app)}`).toEqual(exchangesOf(document));
     expect(taken.pools).toEqual(document.pools);
   }

@@ -40,6 +40,7 @@ it('fails commands that break an existing route, and only warns of a new site or
   await check(['weight', 'shop/b1', '100'], [0, 0, 200]);
   await check(['route', 'web/new.test', '{match: {host: new.test}, pool: empty}'], [0, 1, 200]);
   await check(['route', 'web/127.0.0.1', '{match: {host: 127.0.0.1}, pool: empty}'], [1, 1, 503]);
+  expect((await flotilla(['delete', 'app', 'shop', '--yes', '--server', api])).code).toBe(0);
   await check(apply, [0, 0, 200], documentOf(port));
   await check(apply, [1, 1, 503], documentOf(closed));
   const repeated = await check(apply, [1, 1, 503], documentOf(closed));

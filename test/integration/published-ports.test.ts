@@ -46,15 +46,13 @@ it.for([
 });
 
 it('does not claim to serve a site on an unpublished listener, or without a working backend', async () => {
-  expect((await expose('inner.test', ['--http-port', `${internal}`])).stdout).toMatch(
-    /only containers reach it.*Set --http-port/s,
-  );
-  expect((await expose('dead.test', [], unused)).stdout).toContain('none of its backends has passed');
+  expect((await expose('inner.test', ['--http-port', `${internal}`])).stdout).toMatch(/only containers reach it/);
+  expect((await expose('dead.test', [], unused)).stdout).toContain('no backend of pool dead-test is up');
 });
 
 it('redirects to the port on which HTTPS is published', async () => {
   const { stdout } = await expose('127.0.0.1', ['--certificate', 'one', '--https-port', `${secure}`]);
-  expect(stdout).toContain('Serving https://127.0.0.1:8441/');
+  expect(stdout).toContain('https://127.0.0.1:8441/ is configured, but its certificate does not have that name');
   const { headers } = await fetch(`http://127.0.0.1:${web}/`, { redirect: 'manual' });
   expect(headers.get('location')).toBe('https://127.0.0.1:8441/');
 });

@@ -47,7 +47,7 @@ it('adds a server to a running site with `expose`, and keeps the sessions of the
     await task.waitServedBy(b1, b2, b3);
   }));
 
-it('protects a path of a running site, and keeps it protected when the site gets its name', () =>
+it('protects a path of a running site, and refuses to give the site a name without that rule', () =>
   runTask(cluster, async (task, b1, b2) => {
     const statuses = () =>
       Promise.all(
@@ -64,7 +64,9 @@ it('protects a path of a running site, and keeps it protected when the site gets
       'all',
     );
     expect(new Set(await statuses())).toEqual(new Set([403]));
-    await task.cli('expose', 'localhost', '--to', b1.address, '--to', b2.address, '--http-port', `${WEB_PORT}`);
+    const to = `${b1.address},${b2.address}`;
+    const exposing = task.cli('expose', 'localhost', '--to', to, '--http-port', `${WEB_PORT}`);
+    await expect(exposing).rejects.toThrow('would be served without the access rule');
     expect(new Set(await statuses())).toEqual(new Set([403]));
     await task.cli('delete', 'routes', 'web/admin');
     expect(task.log.at(-1)).toContain('/admin without the deny filter');

@@ -42,7 +42,7 @@ export const UNUSED_COMMANDS: Readonly<Record<string, readonly string[]>> = {
     ...['steering', 'sites', 'sites drain', 'sites undrain', 'providers list', 'providers remove', 'backend-setup'],
   ],
   'it may lose changes or certificates by design': ['recover', 'certs account deactivate'],
-  'a model of its own tests it, in test/integration/expose-model.test.ts': ['expose'],
+  'it only builds an app, which it applies as `apply` does': ['expose'],
   'it ends a wait early, and the year lets each one run out': ['confirm', 'abort', 'unblock'],
   'test/tasks/upgrade.test.ts holds an upgrade under traffic': ['upgrade hold', 'upgrade finish'],
 };

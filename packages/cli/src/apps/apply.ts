@@ -65,7 +65,7 @@ async function preview(
   const body = await input.withLocations(dryRunApps(client, request.body, query));
   // Other apps always stay, so they are no difference between the files and the cluster.
   const kept = body.kept.filter((path) => !/^apps\.[^.]+$/.test(path));
-  if (kept.length > 0)
+  if (kept.length > 0 && options.generated === undefined)
     remark(`Keeping the current values (add --exact to replace them):\n${kept.map((path) => `  ${path}`).join('\n')}`);
   input.warn(body.warnings);
   return { ...body, kept };
@@ -94,6 +94,7 @@ function summaryOf(revision: number, apps: readonly AppOutcome[]): string {
 
 export async function applyApps(context: ApiContext, files: ConfigFiles, options: ApplyOptions): Promise<void> {
   const { client, format } = context;
+  const { generated } = options;
   const input = readInput(files, options);
   const query = joinQueries({ wait: options.wait }, await guardQuery(client, { ...options, changeApps: undefined }));
   const request = await buildRequest(client, files, input, options);
@@ -109,14 +110,15 @@ export async function applyApps(context: ApiContext, files: ConfigFiles, options
   const refusal = request.cluster && refusalOf(request.cluster, options, planned.diff.changes.length > 0);
   if (refusal !== null && options.dryRun !== true) throw refusalError(refusal);
   if (refusal !== null) warn(`without --dry-run, this fails: ${refusalText(refusal)}`);
-  if (options.dryRun === true) return showDone(format, isNeeded ? 'nothing was changed' : 'no changes', planned);
+  if (options.dryRun === true)
+    return showDone(format, isNeeded ? 'nothing was changed' : 'no changes', { ...planned, ...generated?.fields });
   const run = { context, input, options };
   // The preconditions ensure that exactly the previewed changes are applied. Apps do not depend on the revision.
   const write = (decided: Query) =>
     client.call('POST /v1/apps', {
-      query: joinQueries(query, request.query, { ifVersion: planned.version }, decided),
+      query: joinQueries(query, request.query, { ifVersion: generated?.version ?? planned.version }, decided),
       yaml: JSON.stringify(request.body),
-      ...(request.cluster && { ifMatch: String(request.cluster.revision ?? planned.revision) }),
+      ...(input.cluster && { ifMatch: String(generated?.revision ?? request.cluster?.revision ?? planned.revision) }),
     });
   if (!isNeeded) {
     // The cluster's files become the base all the same, for example if they have adopted an edit.
@@ -163,7 +165,8 @@ async function finish(run: Run, first: Result, { diff, kept }: AppDryRunResponse
     ? joinOwnGuards(run, result)
     : awaitVerdict(context, result, { ...options, isWhole }));
   const showResult = (more: object): void => {
-    if (format !== 'table') showDone(format, '', { ...result, ...(guard && { guard }), ...more });
+    if (format !== 'table')
+      showDone(format, '', { ...result, ...options.generated?.fields, ...(guard && { guard }), ...more });
   };
   const warnOfRedirects = (): void => {
     for (const host of result.apps.flatMap(({ deferredRedirects }) => deferredRedirects))
@@ -175,14 +178,15 @@ async function finish(run: Run, first: Result, { diff, kept }: AppDryRunResponse
   };
   // Waiting would use up the time for a confirmation.
   if (options.wait === 'commit' || !isKept(guard)) return stop();
+  const unsettled = (await options.generated?.settle(result.revision)) ?? [];
   const waiting = { timeoutMs: options.timeout, print: printerOf(format), printsReasons: format === 'table' };
   const orders = await awaitCertificates(client, result.apps, waiting);
   result = { ...result, apps: await awaitUpdates(client, result.apps, orders.hosts, waiting.print) };
   warnOfRedirects();
   const scope = { revision: first.revision, diff, isWholeCluster: input.cluster !== null, uncertified: orders.hosts };
   const report = await reportHosts(context, result.apps, scope);
-  const failures = [...orders.problems, ...report.faults];
-  showResult({ serving: report.serving, problems: [...report.problems, ...failures] });
+  const failures = [...unsettled, ...orders.problems, ...report.faults];
+  showResult({ serving: report.serving && unsettled.length === 0, problems: [...report.problems, ...failures] });
   if (failures.length === 0) return;
   const advice = 'The change stays in effect, and the cluster keeps trying. To check on it, repeat this command.';
   throw new CliError(EXIT.failure, [...failures, advice].join('\n'));

@@ -21,11 +21,15 @@ export async function buildRequest(
   input: AppInput,
   options: Partial<ApplyOptions>,
 ): Promise<AppRequest> {
-  const { force, exact, merge, overwrite } = options;
+  const { force, exact, merge, overwrite, generated } = options;
   const keep = input.cluster === null || exact ? undefined : 'certificates,states';
-  const query = joinQueries({ force, exact, keep }, await originQuery(client, files, options));
+  const query = joinQueries(
+    { force, exact, keep, source: generated?.source },
+    await originQuery(client, files, options),
+  );
   const body = await input.body();
-  if (input.cluster === null) return { body, query, cluster: null };
+  // What `expose` adds to the cluster is an edit, so it has no base to compare with.
+  if (input.cluster === null || generated !== undefined) return { body, query, cluster: null };
   const changesOf = async (merged: object) =>
     (await dryRunApps(client, { ...body, config: merged }, query)).diff.changes;
   const { compareWithCluster } = await loadClusterEdits();

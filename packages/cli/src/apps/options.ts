@@ -17,6 +17,19 @@ export interface ApplyOptions extends RollbackOptions {
   readonly force?: boolean;
   readonly strict?: boolean;
   readonly timeout: number;
+  readonly generated?: Generated;
+}
+
+/** What `expose` adds to the options, because it builds its app from the cluster instead of reading a file. */
+export interface Generated {
+  readonly source: 'expose';
+  /** The write fails unless the app, and a cluster's part beside it, are still as they were read. */
+  readonly version: string;
+  readonly revision: number;
+  /** Further fields of the result in JSON. */
+  readonly fields: object;
+  /** Waits for what else the command needs, once the change is in effect. Returns its failures. */
+  readonly settle: (revision: number) => Promise<readonly string[]>;
 }
 
 export const APP_NAME = /^[a-z0-9][a-z0-9-]*$/;

@@ -1,13 +1,14 @@
-/** `flotilla expose` adds a site to a cluster. `flotilla proxy` runs one node with one site, in the foreground. */
+/** `flotilla expose` adds a site to a cluster, as an app. `flotilla proxy` runs one node with one site, in the foreground. */
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { type HostPort, PORT_MAX } from '@flotilla/shared';
+import { takeOverOption } from '../apps/index.ts';
 import { CliCommand } from '../cli-command.ts';
 import { apiCommand, apiContext, durationOption, numberBetween } from '../command-base/index.ts';
 import { withGuardOptions } from '../guards/index.ts';
 import { CERTIFICATE_WAIT_MS } from '../limits.ts';
 import { collectTargets, parseListen, parseSiteName } from './arguments.ts';
-import type { ExposeOptions } from './run-expose.ts';
 import type { ProxyOptions } from './run-proxy.ts';
+import type { ExposeOptions } from './site-options.ts';
 
 /** Leaves room for the Raft port, and for the search for a free pair. */
 const API_PORT_MAX = 65_000;
@@ -47,6 +48,7 @@ export function exposeCommand(): Command {
       durationOption('--timeout <time>', 'how long to wait for the certificate; 0 does not wait', CERTIFICATE_WAIT_MS),
     )
     .option('--public', 'serve the site without the access rules that its backends have under other names')
+    .addOption(takeOverOption())
     .option('--dry-run', 'show the changes without applying them')
     .option('-y, --yes', 'do not ask before removing backends');
   return withGuardOptions(command)
@@ -60,8 +62,8 @@ export function exposeCommand(): Command {
       'expose wiki.internal --to 10.0.0.30:8000 --dry-run',
       'expose shop.example.com --to 10.0.0.21:3000 --certificate shop',
     )
-    .notes(`Running it again replaces the backends of the site and keeps everything else. Ordering a certificate accepts the terms
-of service of the CA.`);
+    .notes(`The site becomes an app. Running the command again replaces its backends, and changes only what the other options name.
+Ordering a certificate accepts the terms of service of the CA.`);
 }
 
 export function proxyCommand(): Command {

@@ -14,13 +14,16 @@ import {
   withItem,
 } from '@flotilla/shared/apps';
 import { CliError } from '../cli-error.ts';
+import { mainRouteOf, remainderOf } from './main-route.ts';
 import { type Backends, newPool, withBackends } from './pool.ts';
-import { mainRouteOf } from './running-site.ts';
-import { remainderOf } from './site-rules.ts';
-import type { Edit } from './site.ts';
 import { whyNothingIsVerified } from './unused-options.ts';
 
 const ALL_HOSTS = '*';
+
+interface Edit {
+  readonly document: Document;
+  readonly warnings: readonly string[];
+}
 
 export function proxyAll(current: Document, port: number, backends: Backends): Edit {
   const listener = listenerOn(current, port);
@@ -40,8 +43,8 @@ export function proxyAll(current: Document, port: number, backends: Backends): E
   if (found === undefined) routes.push({ ...main, pool });
   const listeners = withItem(current.listeners, { ...listener, routes });
   const document = { ...current, listeners, pools: pools.reduce(withItem, current.pools) };
-  const unused = backends.skipVerify === true ? whyNothingIsVerified(document, pool) : null;
-  return { document, pool, warnings: unused === null ? [] : [`--skip-verify has no effect, because ${unused}`] };
+  const unused = backends.skipVerify === true ? whyNothingIsVerified(settings) : null;
+  return { document, warnings: unused === null ? [] : [`--skip-verify has no effect, because ${unused}`] };
 }
 
 function listenerOn({ listeners }: Document, port: number): Listener {

@@ -14,7 +14,6 @@ import { colors, show, warn } from '../output/index.ts';
 import { probePort } from '../port-probe.ts';
 import { report } from '../report.ts';
 import { NotYet, waitFor } from '../wait.ts';
-import { editConfig } from './edit-config.ts';
 import type { Backends } from './pool.ts';
 import { reserveNodePorts } from './proxy-ports.ts';
 import { proxyAll } from './proxy-site.ts';
@@ -88,20 +87,18 @@ async function configure(client: ApiClient, settings: NodeSettings, port: number
   const { to, healthPath, skipVerify } = backends;
   const file = join(settings.dataDir, ARGUMENTS_FILE);
   const wanted = `${JSON.stringify({ port, to, healthPath, skipVerify })}\n`;
-  const { revision } = await client.call('GET /v1/config');
+  const { body: current, revision } = await client.call('GET /v1/config');
   const isNew = revision === '0';
   if (!isNew && existsSync(file) && readFileSync(file, 'utf8') === wanted)
     return 'The arguments are unchanged, so the stored configuration is used, with any edits.';
-  const { edit, isWritten } = await editConfig(
-    client,
-    (current) => proxyAll(current, port, backends),
-    () => true,
-    // After an undo, the stored arguments would no longer describe the configuration.
-    'guardMs=0',
-  );
-  for (const text of edit.warnings) warn(text);
+  const { document, warnings } = proxyAll(current, port, backends);
+  // After a guard's undo, the stored arguments would no longer describe the configuration.
+  const request = { body: document, ifMatch: revision ?? '0', query: { keep: 'apps', guardMs: 0, wait: 'all' } };
+  const { changed } = await client.dryRun('PUT /v1/config', request);
+  if (changed) await client.call('PUT /v1/config', request);
+  for (const text of warnings) warn(text);
   writeAtomically(file, wanted, SECRET_MODE);
-  return isNew || !isWritten ? '' : 'The stored configuration was updated with the new arguments. Other edits remain.';
+  return isNew || !changed ? '' : 'The stored configuration was updated with the new arguments. Other edits remain.';
 }
 
 async function greet(

@@ -1,301 +1,200 @@
-/** Tests the edits of `expose` and `proxy`. No node is involved, so no CA is contacted. */
-import type { Document, Route } from '@flotilla/shared/apps';
+/** Tests the app that `expose` builds, and the edit of `proxy`. No node is involved, so no CA is contacted. */
+import type { App, Document, Route } from '@flotilla/shared/apps';
+import { validateConfig } from '@flotilla/shared/schema';
 import { CERTIFICATE_ONE, CERTIFICATE_TWO } from '@flotilla/shared/testing';
 import { describe, expect, it } from 'vitest';
-import { expose, NOW_MS, stored } from '../testing/expose.ts';
 import { collectTargets } from './arguments.ts';
-import type { Site } from './place-site.ts';
+import { firstApp } from './current-app.ts';
+import { findLostRule } from './lost-rules.ts';
+import { withOrder } from './order-settings.ts';
 import { proxyAll } from './proxy-site.ts';
-import { exposeSite, redirectSite, type SiteEdit } from './site.ts';
-import { unusedOptions } from './unused-options.ts';
+import { withOptions } from './site-app.ts';
+import type { SiteOptions } from './site-options.ts';
+import { chooseAddress } from './virtual-address.ts';
 
 const EMPTY: Document = { listeners: [], pools: [], certificates: [] };
 const DIRECTORY = 'https://ca.test/directory';
-/** For one.example and shop.example.com, until 2036. */
-const ONE = {
-  name: 'one',
-  keyPem: CERTIFICATE_ONE.keyPem,
-  certPem: `-----BEGIN CERTIFICATE-----
-MIIBqzCCAVGgAwIBAgIUfiSOxxDr73UsiwOF20xDbcL0WW4wCgYIKoZIzj0EAwIw
-FjEUMBIGA1UEAwwLb25lLmV4YW1wbGUwHhcNMjYxMjI2MjExMTU0WhcNMzYxMTAz
-MjExMTU0WjAWMRQwEgYDVQQDDAtvbmUuZXhhbXBsZTBZMBMGByqGSM49AgEGCCqG
-SM49AwEHA0IABImLyBPMGYlzarc9GaOuJSyCo2zPRZYNLieuFqNFY8vsoLC+9D8R
-rvQOMqnmRH56E+P7yDZanxCpxD0YwPqprm+jfTB7MB0GA1UdDgQWBBSCzhkJZ+lZ
-aAYjmLYs7b/f0ItM+TAfBgNVHSMEGDAWgBSCzhkJZ+lZaAYjmLYs7b/f0ItM+TAP
-BgNVHRMBAf8EBTADAQH/MCgGA1UdEQQhMB+CC29uZS5leGFtcGxlghBzaG9wLmV4
-YW1wbGUuY29tMAoGCCqGSM49BAMCA0gAMEUCIQDnlJ5DzC0Jw1iC4jkL+RZwMAXx
-CcMARJvaHlIpiM3e2AIgJPryRzVuVrQdItTpb047+ZhuUc1R6aZGz7hnzdBruJw=
------END CERTIFICATE-----
-`,
-};
-const OLD = { name: 'old', backends: [{ id: 'b1', address: '10.0.0.1:80' }] };
-const DENY = [{ type: 'deny' }];
+const ADDRESS = '10.0.0.1:80';
+const OLD = { name: 'old', backends: [{ id: 'b1', address: ADDRESS }] };
+const OWN = { match: { host: 'a.test' }, pool: 'old' };
+const OFFICE = ['10.1.0.0/16'];
 
-const withRoutes = (...routes: object[]): Document =>
-  stored({ listeners: [{ name: 'web', port: 80, protocol: 'http', routes }], pools: [OLD] });
+/** Validates a document and adds its defaults, as the cluster does. */
+function stored(document: object): Document {
+  const result = validateConfig(document);
+  if (!result.ok) throw new Error(JSON.stringify(result.errors));
+  return result.config;
+}
 
-const summary = ({ match, pool, redirect }: Route): string =>
-  `${match?.host ?? ''}${match?.pathPrefix ?? ''}>${pool ?? redirect?.scheme ?? 'respond'}`;
-const routesOf = ({ listeners }: Document, port = 80): string[] =>
-  listeners.find((item) => item.port === port)!.routes.map(summary);
+const web = (routes: object[], more = {}) => ({ name: 'web', port: 80, protocol: 'http', routes, ...more });
+const withRoutes = (...routes: object[]): Document => stored({ listeners: [web(routes)], pools: [OLD] });
+
+const optionsOf = (to: string, more: Partial<SiteOptions> = {}): SiteOptions => ({ to: collectTargets(to), ...more });
+
+/** Also checks that repeating the command changes nothing. */
+function repeat(app: App, to: string, more?: Partial<SiteOptions>): App {
+  const result = withOptions(app, optionsOf(to, more));
+  expect(withOptions(result, optionsOf(to, more))).toEqual(result);
+  return result;
+}
+
+const expose = (document: Document, to: string, more?: Partial<SiteOptions>): App =>
+  repeat(firstApp(document, 'a.test', optionsOf(to), []), to, more);
+
+const summary = ({ match, pool }: Route): string => `${match?.host ?? ''}${match?.pathPrefix ?? ''}>${pool}`;
+const routesOf = ({ listeners }: Document): string[] => listeners[0]!.routes.map(summary);
 const addressesOf = ({ pools }: Document): string[][] => pools.map(({ backends }) => backends!.map((b) => b.address));
 
-describe('routes', () => {
-  it('serves a private name over HTTP only, and checks health with that name', () => {
-    const { document, scheme, port } = expose(EMPTY, 'wiki.internal');
-    expect([`${scheme}:${port}`, routesOf(document), document.listeners.length]).toEqual([
-      'http:80',
-      ['wiki.internal>wiki-internal'],
-      1,
-    ]);
-    const expectStatus = expect.arrayContaining([200, 302, 401, 404]);
-    expect(document.pools).toMatchObject([
-      { failOpen: true, health: { path: '/', host: 'wiki.internal', expectStatus } },
-    ]);
+describe('the app of expose', () => {
+  it('names a new app after its host, and avoids the names of other apps and pools', () => {
+    const backends = [{ id: '10-0-0-1-80', address: ADDRESS }];
+    expect(expose(EMPTY, ADDRESS)).toEqual({ app: 'a-test', hosts: ['a.test'], failOpen: true, backends });
+    const document = { ...EMPTY, pools: [{ name: 'a-test-2' }] };
+    expect(firstApp(document, 'a.test', optionsOf(ADDRESS), ['a-test']).app).toBe('a-test-3');
   });
 
-  it.each<[string, object[], number]>([
-    ['a catch-all route', [{ pool: 'old' }], 0],
-    ['a catch-all prefix', [{ match: { pathPrefix: '/' }, pool: 'old' }], 0],
-    ['a catch-all redirect', [{ redirect: { scheme: 'https' } }], 0],
-    ['a wildcard', [{ match: { host: '*.Test' }, pool: 'old' }], 0],
-    ['a path of the default site', [{ match: { pathPrefix: '/api' }, pool: 'old' }, { pool: 'old' }], 0],
-    ['another site', [{ match: { host: 'b.test' }, pool: 'old' }, { pool: 'old' }], 1],
-    ['its own path', [{ match: { host: 'a.test', pathPrefix: '/api' }, pool: 'old' }, { pool: 'old' }], 1],
-    ['a deny rule', [{ match: { clientIp: ['10.9.0.0/16'] }, respond: { status: 403 } }, { pool: 'old' }], 1],
-  ])('places a new site correctly relative to %s', (_, routes, position) => {
-    const before = withRoutes(...routes);
-    const { document, warnings } = expose(before, 'a.test');
-    expect(routesOf(document)).toEqual(routesOf(before).toSpliced(position, 0, 'a.test>a-test'));
-    expect(warnings).toEqual([]);
+  it('keeps the port, the pool and the staying backends of a running site, but not their states', () => {
+    const staying = { id: 'b1', address: ADDRESS, weight: 7 };
+    const backends = [
+      { ...staying, state: 'draining' },
+      { id: 'b2', address: '10.0.0.2:80' },
+    ];
+    const pools = [{ name: 'old', algorithm: 'ewma', backends }];
+    const app = expose(stored({ listeners: [web([OWN], { port: 8080 })], pools }), `10.0.0.3:80,${ADDRESS}`);
+    expect(app).toMatchObject({ app: 'old', httpPort: 8080, algorithm: 'ewma' });
+    expect(app.backends).toEqual([staying, { id: '10-0-0-3-80', address: '10.0.0.3:80' }]);
   });
 
-  it('puts exact names ahead of a wildcard site in either order', () => {
-    for (const [first, second] of [
-      ['*.a.test', 'x.a.test'],
-      ['x.a.test', '*.a.test'],
-    ] as const) {
-      const { document } = expose(expose(withRoutes({ pool: 'old' }), first).document, second);
-      expect(routesOf(document)).toEqual(['x.a.test>x-a-test', '*.a.test>wildcard-a-test', '>old']);
-    }
+  it('copies a pool that another site uses, and the routes for all hosts that lead to the same backend', () => {
+    const upload = { match: { pathPrefix: '/upload' }, pool: 'old', maxRequestBodyBytes: 5_000 };
+    const shared = expose(withRoutes(OWN, { pool: 'old' }), ':1');
+    expect([shared.app, shared.routes]).toEqual(['a-test', undefined]);
+    const general = withRoutes(upload, { pool: 'old' });
+    expect(expose(general, ADDRESS)).toMatchObject({ app: 'a-test', routes: [{ ...upload, pool: 'a-test' }] });
+    expect(expose(general, ':1').routes).toBeUndefined();
   });
 
-  it('moves the route of a site ahead of a catch-all route that hides it', () => {
-    const { document } = expose(withRoutes({ pool: 'old' }, { match: { host: 'A.test' }, pool: 'old' }), 'a.test');
-    expect(routesOf(document)).toEqual(['A.test>a-test', '>old']);
+  it('lets a health check that names its site follow a move to HTTPS, and keeps one that was written by hand', () => {
+    const healthAfter = (health: object) =>
+      expose(stored({ listeners: [web([OWN])], pools: [{ ...OLD, health }] }), ADDRESS).health;
+    const headers = { 'X-Forwarded-Host': 'a.test', 'X-Forwarded-Proto': 'http' };
+    expect(Object.keys(healthAfter({ host: 'a.test', headers })!)).toEqual(['path', 'expectStatus']);
+    expect(healthAfter({ host: 'status.test', headers })).toMatchObject({ host: 'status.test', headers });
   });
 
-  it('keeps everything else', () => {
-    const before = stored({
-      listeners: [{ name: 'dns', port: 80, protocol: 'udp', routes: [{ pool: 'old' }] }],
-      pools: [OLD],
-      certificates: [ONE],
-      secrets: [{ name: 's', value: 'x' }],
-      settings: { viaName: 'edge' },
-      steering: { leaseMs: 3_000 },
+  it('requires success from a new health path, and keeps that path if the option is left out', () => {
+    const app = expose(withRoutes(OWN), ADDRESS, { healthPath: '/up' });
+    expect([app.health, repeat(app, ':1').health]).toEqual([{ path: '/up' }, { path: '/up' }]);
+  });
+
+  it('verifies https backends, and keeps TLS only for backends that stay', () => {
+    const secure = expose(EMPTY, 'https://10.0.0.1');
+    const later = [
+      secure,
+      repeat(secure, '10.0.0.1:443', { skipVerify: true }),
+      repeat(secure, 'http://10.0.0.1:443'),
+      repeat(secure, ':3000'),
+    ];
+    expect(later.map(({ upstream }) => upstream?.tls)).toEqual([{ verify: true }, { verify: false }, null, null]);
+  });
+
+  it('keeps the choice of HTTP or a certificate until an option replaces it', () => {
+    const choiceOf = ({ plainHttp, certificate, acme, httpsPort }: App) => ({
+      plainHttp,
+      certificate,
+      acme,
+      httpsPort,
     });
-    const { document } = expose(before, 'a.test');
-    expect({ ...document, listeners: document.listeners.slice(0, 1), pools: document.pools.slice(0, 1) }).toEqual(
-      before,
-    );
+    const secure = expose(EMPTY, ':1', { certificate: 'one', httpsPort: 8443 });
+    const plain = repeat(secure, ':1', { plainHttp: true });
+    expect([repeat(secure, ':2'), repeat(plain, ':2'), repeat(plain, ':1', { acme: true })].map(choiceOf)).toEqual([
+      { certificate: 'one', httpsPort: 8443 },
+      { plainHttp: true },
+      { acme: {} },
+    ]);
+  });
+
+  it('refuses a site that no app can describe', () => {
+    const listeners = [web([OWN]), web([OWN], { name: 'further', port: 81 })];
+    expect(() => expose(stored({ listeners, pools: [OLD] }), ADDRESS)).toThrow(/cannot become an app.*get config/s);
   });
 });
 
-describe('pools', () => {
-  const site = (pool: object): Document =>
-    stored({
-      listeners: [{ name: 'web', port: 80, protocol: 'http', routes: [{ match: { host: 'a.test' }, pool: 'mine' }] }],
-      pools: [{ name: 'mine', ...pool }],
+describe('the order of expose', () => {
+  const { certPem } = CERTIFICATE_TWO;
+  const account = { directory: DIRECTORY, email: 'ops@example.com' };
+  const app = expose(EMPTY, ':1');
+  const orderFor = (host: string, acme: object) => ({ name: host, acme: { domains: [host], ...acme } });
+  const withCertificates = (...certificates: Document['certificates']): Document => ({ ...EMPTY, certificates });
+
+  it('uses the CA of another app, with a copy of its bundle', () => {
+    const document = withCertificates({ name: 'b-ca', certPem }, orderFor('b.test', { ...account, ca: 'b-ca' }));
+    expect(withOrder(app, optionsOf(':1'), document, ['b-ca'])).toMatchObject({
+      acme: { ...account, ca: 'a-test-ca' },
+      certificates: [{ name: 'a-test-ca', certPem }],
     });
-
-  it('replaces the backends, and keeps the edits of the pool and of the backends that stay', () => {
-    const staying = { id: 'b1', address: '10.0.0.1:80', weight: 7, state: 'draining' };
-    const pool = { algorithm: 'ewma', health: { path: '/up' }, upstream: { tls: { serverName: 'x.test' } } };
-    const before = site({ ...pool, backends: [staying, { id: 'b2', address: '10.0.0.2:80' }] });
-    const added = { id: '10-0-0-3-80', address: '10.0.0.3:80' };
-    expect(expose(before, 'a.test', '10.0.0.3:80,10.0.0.1:80').document).toEqual(
-      site({ ...pool, backends: [staying, added] }),
-    );
+    expect(withOrder(app, optionsOf(':1'), document, []).acme).toEqual({ ...account, ca: 'b-ca' });
   });
 
-  it('copies a pool that another site uses instead of changing it', () => {
-    const before = withRoutes({ match: { host: 'a.test' }, pool: 'old' }, { pool: 'old' });
-    expect(expose(before, 'a.test', '10.0.0.1:80').document).toEqual(before);
-    const { document } = expose(before, 'a.test', '10.0.0.2:80');
-    expect(routesOf(document)).toEqual(['a.test>a-test', '>old']);
-    expect(addressesOf(document)).toEqual([['10.0.0.1:80'], ['10.0.0.2:80']]);
+  it('drops the bundle of the previous CA', () => {
+    const first = withOrder(app, optionsOf(':1', { acmeDirectory: DIRECTORY, acmeCaPem: certPem }), EMPTY, []);
+    const document = withCertificates(...first.certificates!, orderFor('a.test', first.acme!));
+    expect(withOrder(first, optionsOf(':1'), document, ['a-test-ca'])).toEqual(first);
+    const directory = 'https://other.test/directory';
+    const moved = withOrder(first, optionsOf(':1', { acmeDirectory: directory }), document, ['a-test-ca']);
+    expect(moved).toEqual({ ...app, acme: { directory } });
   });
 
-  it('gives different pools to names that look alike or are long', () => {
-    const long = `${'a'.repeat(60)}.${'b'.repeat(60)}`;
-    let document = EMPTY;
-    for (const host of ['a-b.test', 'a.b.test', `${long}.x.test`, `${long}.y.test`])
-      ({ document } = expose(document, host));
-    expect(new Set(document.pools.map(({ name }) => name)).size).toBe(4);
-  });
-
-  it('uses verified TLS for https backends, with the name of the site if they have none', () => {
-    const tlsOf = (edit: SiteEdit) => edit.document.pools[0]!.upstream!.tls;
-    const secure = expose(EMPTY, 'a.test', 'https://10.0.0.1');
-    expect(tlsOf(secure)).toMatchObject({ verify: true, serverName: 'a.test' });
-    const named = expose(secure.document, 'a.test', 'https://app.test', { skipVerify: true });
-    expect(tlsOf(named)).toMatchObject({ verify: false, serverName: null });
-    expect(tlsOf(expose(secure.document, 'a.test', 'http://10.0.0.1:443'))).toBeNull();
-    expect(tlsOf(expose(secure.document, 'a.test', ':3000'))).toBeNull();
-  });
-
-  it('requires success from a health path', () => {
-    for (const healthPath of ['/', '/up']) {
-      const { document } = expose(expose(EMPTY, 'a.test').document, 'a.test', ':3000', { healthPath });
-      expect(document.pools[0]!.health).toMatchObject({ path: healthPath, expectStatus: [200, 204], host: 'a.test' });
-    }
+  it('does not guess between two CAs, unless the cluster names its own', () => {
+    const document = withCertificates(orderFor('b.test', account), orderFor('c.test', {}));
+    expect(() => withOrder(app, optionsOf(':1'), document, [])).toThrow('different CAs');
+    expect(withOrder(app, optionsOf(':1'), { ...document, settings: { acme: account } }, [])).toEqual(app);
   });
 });
 
-describe('HTTPS', () => {
-  const shop = expose(EMPTY, 'shop.example.com', ':1', {
-    acmeDirectory: DIRECTORY,
-    acmeEmail: 'ops@example.com',
-    acmeCaPem: CERTIFICATE_TWO.certPem,
-  });
-  const account = { directory: DIRECTORY, email: 'ops@example.com', ca: 'acme-ca' };
+describe('the access rules that expose would lose', () => {
+  const denial = { type: 'deny', when: { pathPrefix: '/admin' } };
+  const admin = { match: { pathPrefix: '/admin' }, pool: 'old', filters: [{ type: 'deny', when: { method: 'PUT' } }] };
+  const git = { match: { pathPrefix: '/.git' }, respond: { status: 403 } };
+  const secure = (more: object) =>
+    web([], { name: 'secure', port: 443, protocol: 'https', tls: { certificates: ['one'] }, ...more });
 
-  it('orders a certificate for a public name and redirects HTTP', () => {
-    const { document, scheme, port } = shop;
-    expect(document.certificates).toEqual([
-      { name: 'acme-ca', certPem: CERTIFICATE_TWO.certPem },
-      { name: 'shop-example-com', acme: { domains: ['shop.example.com'], ...account } },
-    ]);
-    expect([`${scheme}:${port}`, routesOf(document), routesOf(document, 443)]).toEqual([
-      'https:443',
-      ['shop.example.com>https'],
-      ['shop.example.com>shop-example-com'],
-    ]);
-  });
-
-  it.each([
-    ['its own routes', { host: 'shop.example.com' }, []],
-    ['routes for all hosts', {}, ['/api>old', '>old']],
-  ])('redirects a site that HTTP serves with %s only once it has a certificate', (_name, match, staying) => {
-    const before = withRoutes({ match: { ...match, pathPrefix: '/api' }, pool: 'old' }, { match, pool: 'old' });
-    const site = { host: 'shop.example.com', to: collectTargets(':1'), httpPort: 80, httpsPort: 443 };
-    const edit = expose(before, site.host, ':1');
-    const { document, isRedirectDeferred } = edit;
-    expect([isRedirectDeferred, document.listeners[0]]).toEqual([true, before.listeners[0]]);
-    const redirected = redirectSite(document, site, edit);
-    expect([routesOf(redirected.document), redirected.warnings]).toEqual([['shop.example.com>https', ...staying], []]);
-    expect(expose(document, site.host, ':1', { issued: ['shop-example-com'] }).document).toEqual(redirected.document);
-  });
-
-  it('adds a second site to the same listeners with the same CA', () => {
-    const { document, certificate } = expose(shop.document, 'blog.example.com');
-    expect(certificate?.acme).toEqual({ domains: ['blog.example.com'], ...account });
-    expect(document.listeners.map(({ routes, tls }) => [routes.length, tls?.certificates])).toEqual([
-      [2, undefined],
-      [2, ['shop-example-com', 'blog-example-com']],
-    ]);
-  });
-
-  it('drops the trust anchor of the previous CA, and does not guess between two CAs', () => {
-    const acmeDirectory = 'https://other.test/directory';
-    const { certificate } = expose(shop.document, 'shop.example.com', ':1', { acmeDirectory });
-    expect(certificate?.acme).toEqual({
-      domains: ['shop.example.com'],
-      directory: acmeDirectory,
-      email: account.email,
-    });
-    const { document } = expose(shop.document, 'blog.example.com', ':1', { acmeDirectory });
-    expect(() => expose(document, 'wiki.example.com')).toThrow('different CAs');
-  });
-
-  it('uses a wildcard certificate for names exactly one level below it', () => {
-    const { document } = expose(EMPTY, '*.example.com', ':1', { acmeDirectory: DIRECTORY });
-    const names = ['a.example.com', 'a.b.example.com', 'example.com'].map(
-      (host) => expose(document, host).certificate?.name,
-    );
-    expect(names).toEqual(['wildcard-example-com', 'a-b-example-com', 'example-com']);
-  });
-
-  it('orders a certificate for a private name only on request and from a private CA', () => {
-    expect(expose(shop.document, 'a.test').certificate).toBeNull();
-    expect(expose(shop.document, 'a.test', ':1', { acme: true }).certificate?.acme?.directory).toBe(DIRECTORY);
-    expect(() => expose(EMPTY, 'a.test', ':1', { acme: true })).toThrow('--acme-directory');
-    expect(() => expose(shop.document, '10.0.0.1', ':1', { acme: true })).toThrow('is an address');
-  });
-
-  it('opens no HTTPS port for plain HTTP', () => {
-    const { document, scheme, port } = expose(EMPTY, 'shop.example.com', ':1', { plainHttp: true, httpPort: 8080 });
-    expect([`${scheme}:${port}`, document.certificates, document.listeners.length]).toEqual(['http:8080', [], 1]);
-  });
-
-  const uploaded = stored({ certificates: [ONE] });
-
-  it('uses an uploaded certificate, and keeps it without the flag until it expires', () => {
-    const { document, warnings } = expose(uploaded, 'one.example', ':1', { certificate: 'one' });
-    expect([warnings, expose(document, 'one.example', ':1').document]).toEqual([[], document]);
-    const site = { host: 'shop.example.com', to: collectTargets(':1'), httpPort: 80, httpsPort: 443 };
-    const chosen = [NOW_MS, Date.UTC(2040, 0)].map((nowMs) => exposeSite(document, site, nowMs).certificate?.name);
-    expect(chosen).toEqual(['one', 'shop-example-com']);
-    expect(expose(uploaded, 'b.test', ':1', { certificate: 'one' }).warnings).toEqual([
-      'certificate one is not valid for b.test',
-    ]);
-    expect(() => expose(uploaded, 'b.test', ':1', { certificate: 'two' })).toThrow('certs put two');
-  });
-
-  it('keeps a site on HTTPS if its certificate was chosen despite its name', () => {
-    const { document } = expose(uploaded, 'b.test', ':1', { certificate: 'one' });
-    expect(expose(document, 'b.test', ':1').document).toEqual(document);
-  });
-
-  it('redirects to the HTTPS port of the site, also if another port serves the same name', () => {
-    const other = expose(uploaded, 'one.example', ':1', { certificate: 'one', httpsPort: 8448 }).document;
-    expect(other.listeners[0]!.routes[0]!.redirect).toMatchObject({ scheme: 'https', port: 8448 });
-    const { document } = expose(other, 'one.example', ':2', { certificate: 'one' });
-    expect(document.listeners[0]!.routes.map(({ redirect }) => redirect?.port)).toEqual([undefined]);
-  });
-
-  it('moves the routes of a site with their filters when it changes to HTTPS, and back', () => {
-    const match = { host: 'one.example' };
-    const admin = { match: { ...match, pathPrefix: '/admin' }, pool: 'old', filters: DENY };
-    const routes = [admin, { match, pool: 'old', filters: DENY }];
-    const listener = { name: 'web', port: 80, protocol: 'http', routes };
-    const before = stored({ listeners: [listener], pools: [OLD], certificates: [ONE] });
-    const { document, warnings } = expose(before, 'one.example', '10.0.0.1:80', { certificate: 'one' });
-    expect([routesOf(document), document.listeners[1]!.routes]).toEqual([
-      ['one.example>https'],
-      before.listeners[0]!.routes,
-    ]);
-    expect(warnings).toEqual([]);
-    const plain = expose(document, 'one.example', '10.0.0.1:80', { plainHttp: true });
-    expect(plain.document.listeners[0]).toEqual(before.listeners[0]);
+  it.each<[string, object[], number, string | null]>([
+    ['a listener that it leaves', [web([OWN], { allow: OFFICE })], 443, 'the allow list of listener web'],
+    ['a filter of that listener', [web([OWN], { filters: [denial] })], 443, 'the deny filter of listener web'],
+    ['a listener on which it stays', [web([{ pool: 'old' }], { allow: OFFICE })], 80, null],
+    ['a new listener with the same rule', [web([OWN], { allow: OFFICE }), secure({ allow: OFFICE })], 443, null],
+    [
+      'the deny list of another name',
+      [web([{ ...OWN, match: { host: 'b.test' } }], { deny: OFFICE })],
+      443,
+      'the deny list of listener web',
+    ],
+    ['a listener that does not serve it', [web([], { allow: OFFICE })], 443, null],
+    ['a route for all hosts', [web([admin, { pool: 'old' }])], 80, 'the access rule in routes[0] of listener web'],
+    ['a refusal that stays in front', [web([git, { pool: 'old' }])], 80, null],
+    [
+      'a route for only some requests',
+      [web([{ ...admin, filters: [] }])],
+      80,
+      'the conditions of routes[0] of listener web',
+    ],
+  ])('compares the app with %s', (_name, listeners, port, rule) => {
+    const document = stored({ listeners, pools: [OLD], certificates: [{ name: 'one', ...CERTIFICATE_ONE }] });
+    const destination = { host: 'a.test', protocol: port === 80 ? 'http' : 'https', port, address: null } as const;
+    expect(findLostRule(document, destination, optionsOf(ADDRESS))).toBe(rule);
   });
 });
 
-describe('listeners and addresses', () => {
-  it('adds a virtual address once, and finds it by name or IP address', () => {
-    const { document } = expose(EMPTY, 'a.test', ':1', { address: '10.0.0.100/24' });
-    expect(document.steering?.addresses).toMatchObject([{ name: 'web', address: '10.0.0.100/24' }]);
-    for (const address of ['web', '10.0.0.100', '10.0.0.100/24'])
-      expect(expose(document, 'b.test', ':1', { address }).document.steering).toEqual(document.steering);
-    expect(expose(document, 'b.test', ':1', { address: '10.0.0.101/24' }).address).toBe('web-2');
-    expect(() => expose(document, 'b.test', ':1', { address: '10.0.0.100/16' })).toThrow('is 10.0.0.100/24');
-    expect(() => expose(document, 'b.test', ':1', { address: '10.0.0.101' })).toThrow('prefix length');
-  });
-
-  it('selects among the listeners of a port by address', () => {
-    const addresses = ['a', 'b'].map((name, at) => ({ name, address: `10.0.0.${100 + at}/24` }));
-    const listeners = addresses.map(({ name }) => ({ name, port: 80, protocol: 'http', addresses: [name] }));
-    const before = stored({ listeners, steering: { addresses } });
-    expect(() => expose(before, 'a.test')).toThrow('addresses: a, b; select one with --address');
-    const { document } = expose(before, 'a.test', ':1', { address: '10.0.0.101' });
-    expect(document.listeners.map(({ routes }) => routes.length)).toEqual([0, 1]);
-    expect(expose(document, 'a.test', ':1').document).toEqual(document);
-  });
-
-  it('rejects a port that has a listener of another protocol', () => {
-    const before = stored({ listeners: [{ name: 'raw', port: 80, protocol: 'tcp' }] });
-    expect(() => expose(before, 'a.test')).toThrow('belongs to the tcp listener raw');
-  });
+it('adds a virtual address once, and finds it by name or IP address', () => {
+  const { steering } = chooseAddress(EMPTY, '10.0.0.100/24');
+  expect(steering).toEqual({ addresses: [{ name: 'web', address: '10.0.0.100/24' }] });
+  const document = stored({ steering });
+  for (const address of ['web', '10.0.0.100', '10.0.0.100/24'])
+    expect(chooseAddress(document, address)).toEqual({ name: 'web', steering: null });
+  expect(chooseAddress(document, '10.0.0.101/24').name).toBe('web-2');
+  expect(() => chooseAddress(document, '10.0.0.100/16')).toThrow('is 10.0.0.100/24');
+  expect(() => chooseAddress(document, '10.0.0.101')).toThrow('prefix length');
 });
 
 describe('proxy', () => {
@@ -316,58 +215,4 @@ describe('proxy', () => {
     const later = [secure, proxy(secure, 'https://other.test:8443'), proxy(secure, ':1')];
     expect(later.map(hostOf)).toEqual(['app.test', 'other.test:8443', null]);
   });
-});
-
-it('keeps the name of a route that it rewrites', () => {
-  const match = { host: 'shop.example.com' };
-  const namesAfter = (route: object, options: Partial<Site>) =>
-    expose(withRoutes({ name: 'shop', match, ...route }), match.host, undefined, options).document.listeners.flatMap(
-      ({ routes }) => routes.map(({ name }) => name),
-    );
-  expect(namesAfter({ respond: { status: 503 } }, { plainHttp: true })).toEqual(['shop']);
-  expect(namesAfter({ pool: 'old' }, { acmeDirectory: DIRECTORY, issued: ['shop-example-com'] })).toEqual([
-    'shop',
-    'shop',
-  ]);
-});
-
-it('warns if the site keeps another pool on another port', () => {
-  const { document } = expose(EMPTY, 'wiki.internal');
-  expect(expose(document, 'wiki.internal', ':1', { httpPort: 8080 }).warnings).toEqual([
-    'listener http on port 80 still sends wiki.internal to pool wiki-internal',
-  ]);
-});
-
-it('warns of each typed option that has no effect, and of no other', () => {
-  const typed = '--acme-email --acme-directory --acme-ca --timeout --https-port --skip-verify --certificate'.split(' ');
-  const unused = (host: string, ...edit: [Document, string, Partial<Site>?]): string[] =>
-    unusedOptions(typed, host, expose(edit[0], host, edit[1], edit[2])).map((text) => text.split(' ')[0]!);
-  expect(unused('a.test', EMPTY, ':1')).toEqual(typed.slice(0, 6));
-  expect(unused('shop.example.com', EMPTY, 'https://10.0.0.1', { acmeDirectory: DIRECTORY })).toEqual([]);
-  const both = stored({ certificates: [ONE, { ...ONE, name: 'new' }] });
-  const { document } = expose(both, 'one.example', ':1', { certificate: 'one' });
-  expect(unused('one.example', document, 'https://a', { certificate: 'one' })).toEqual(typed.slice(0, 4));
-  expect(unused('one.example', document, 'https://a', { certificate: 'new' }).at(-1)).toBe('--certificate');
-});
-
-it('applies --skip-verify to backends that keep their TLS settings', () => {
-  const { document } = expose(EMPTY, 'a.test', 'https://10.0.0.1');
-  const { pools } = expose(document, 'a.test', '10.0.0.1:443', { skipVerify: true }).document;
-  expect(pools[0]!.upstream!.tls).toMatchObject({ verify: false, serverName: 'a.test' });
-});
-
-it('refuses a port that an app has to itself', () => {
-  const owners = { listeners: new Map([['web', 'shop']]), certificates: new Map() };
-  expect(() => expose(withRoutes(), 'a.test', ':1', { owners })).toThrow(/belongs to app shop.*--http-port/);
-});
-
-it("does not begin to use an app's certificate, but leaves it to a site that has it", () => {
-  const owners = { listeners: new Map(), certificates: new Map([['one', 'shop']]) };
-  const { document } = expose({ ...EMPTY, certificates: [ONE] }, 'one.example', ':1', { certificate: 'one' });
-  const certificateOf = (host: string, options: Partial<Site>) =>
-    expose(document, host, ':2', options).certificate?.name;
-  expect(certificateOf('shop.example.com', {})).toBe('one');
-  expect(certificateOf('shop.example.com', { owners })).toBe('shop-example-com');
-  expect(() => certificateOf('shop.example.com', { owners, certificate: 'one' })).toThrow('belongs to app shop');
-  expect(certificateOf('one.example', { owners })).toBe('one');
 });

@@ -10,7 +10,7 @@ import { routedPools, switchedPools } from './switched-pools.ts';
 
 export { backendDoubts } from './backend-doubts.ts';
 export { backendLine, readBackends } from './backend-health.ts';
-export { readIssued, waitForCertificate } from './order-progress.ts';
+export { waitForCertificate } from './order-progress.ts';
 
 export interface Change {
   /** If the command changed nothing, this is the current revision, so a repeated command has the same result. */
@@ -21,8 +21,6 @@ export interface Change {
   readonly concerns?: ((pool: string) => boolean) | undefined;
   /** Returns the app that can be restored alone if the pool is broken, which spares the later changes of other sites. */
   readonly appOf?: ((pool: string) => string | undefined) | undefined;
-  /** Gives all those pools this long to come up, whether or not they differ. */
-  readonly waitMs?: number;
 }
 
 interface PoolHealth {
@@ -84,9 +82,9 @@ The change stays in effect. Repair the pool, or run: ${undo}`);
   return problems;
 }
 
-async function awaitPools(client: ApiClient, { diff, concerns, waitMs }: Change): Promise<UnusablePools> {
+async function awaitPools(client: ApiClient, { diff, concerns }: Change): Promise<UnusablePools> {
   const changed = new Set(diff?.changes.map(({ path }) => /^pools\.([^.]+)/.exec(path)?.[1]));
-  const isAwaited = ({ pool }: PoolHealth): boolean => waitMs !== undefined || changed.has(pool.name);
+  const isAwaited = ({ pool }: PoolHealth): boolean => changed.has(pool.name);
   const startedMs = performance.now();
   const { items } = await client.get('GET /v1/pools', { query: LOCAL_READ });
   const pools = items.filter(({ name }) => concerns?.(name) ?? true);
@@ -97,8 +95,7 @@ async function awaitPools(client: ApiClient, { diff, concerns, waitMs }: Change)
   const isPending = (item: PoolHealth): boolean =>
     isAwaited(item) &&
     awaitsPass(item) &&
-    performance.now() - startedMs <
-      Math.max(waitMs ?? FIRST_CHECKS_MS, Math.min(verdictWithinMs(item), FIRST_VERDICT_MAX_MS));
+    performance.now() - startedMs < Math.max(FIRST_CHECKS_MS, Math.min(verdictWithinMs(item), FIRST_VERDICT_MAX_MS));
   const all = await poll(read, { until: (current) => !current.some(isPending), everyMs: FIRST_CHECKS_POLL_MS });
   const isUndecided = (item: PoolHealth): boolean =>
     isAwaited(item) && awaitsPass(item) && verdictWithinMs(item) > FIRST_VERDICT_MAX_MS;

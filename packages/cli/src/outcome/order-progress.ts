@@ -1,6 +1,5 @@
 /** Reports on the order of a site's certificate until it is issued, has failed, or the time is over. */
 import { type AcmeCertificate, oneLine } from '@flotilla/shared';
-import type { Document } from '@flotilla/shared/apps';
 import { type ApiClient, LOCAL_READ, nullIfTransient } from '../client/index.ts';
 import { FLOTILLA } from '../invocation.ts';
 import { Deadline, NotYet, waitFor } from '../wait.ts';
@@ -52,14 +51,6 @@ export function waitForCertificate(
   };
   const onTimeout = () => failure(`is not issued yet; see ${FLOTILLA} certs list`);
   return waitFor<OrderResult>(attempt, { everyMs: POLL_MS, deadline, onTimeout });
-}
-
-/** Returns the names of the valid ACME certificates. */
-export async function readIssued(client: ApiClient, { certificates }: Document): Promise<string[]> {
-  // Versions without ACME lack the route.
-  if (!certificates.some(({ acme }) => acme)) return [];
-  const { items } = await client.get('GET /v1/acme/certificates');
-  return items.flatMap(({ name, status }) => (status === 'valid' ? name : []));
 }
 
 function nextStep({ name, nextAttemptAt }: AcmeCertificate): string {

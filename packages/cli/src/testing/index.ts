@@ -2,5 +2,5 @@
 export { BackendThread } from './backend-thread.ts';
 export { type CommandResult, runInThread } from './command-thread.ts';
 
-/** Loads the edit of `expose` on demand, because most tests do not need the schemas that it imports. */
+/** Loads the steps of `expose` on demand, because most tests do not need the schemas that it imports. */
 export const loadExpose = () => import('./expose.ts');

@@ -52,12 +52,6 @@ export const hasSameSocket = (a: ServingListener, b: ServingListener): boolean =
 
 export class BackendAnalysis {
   readonly entrances = new Entrances();
-  readonly #isStrict: boolean;
-
-  /** A user may replace one rule by another on purpose. The product's own edits must not, so they are checked strictly. */
-  constructor({ isStrict = false } = {}) {
-    this.#isStrict = isStrict;
-  }
 
   get isExhausted(): boolean {
     return this.entrances.stepsCount > STEPS_MAX_COUNT;
@@ -169,14 +163,13 @@ export class BackendAnalysis {
       all.values().flatMap((old) => entrances.arrivals(old, forwarded, hosts));
     const olds = others.length > 0 ? others : ofSameUrl;
     const publicOnes = new Set<Entrance>();
-    const isStrict = this.#isStrict;
     function* check(examples: Iterable<ExampleRequest>): Generator<Opening> {
       for (const forwarded of examples)
         for (const open of entrances.arrivals(entrance, forwarded).filter(isAdmitted)) {
           const own = arrivalsAt(ofSameUrl, forwarded, [open.request.host])
             .filter(({ request }) => request.path === open.request.path)
             .toArray();
-          const result = compare(open, own.length > 0 ? own : arrivalsAt(others, forwarded), isStrict);
+          const result = compare(open, own.length > 0 ? own : arrivalsAt(others, forwarded));
           if (result !== null && 'rule' in result) yield result;
           else if (result !== null) publicOnes.add(result.entrance);
         }
@@ -230,20 +223,16 @@ export interface Exposure {
 
 export const isAdmitted = ({ rules }: Arrival): boolean => !rules.some(({ refuses }) => refuses);
 
-/**
- * Returns the first of `olds` that was as open, or else the opening. A rule that another one replaces opens nothing. With
- * `isStrict`, that holds only if both are about addresses.
- */
-export function compare(open: Arrival, olds: Iterable<Arrival>, isStrict: boolean): Arrival | Opening | null {
-  const isSame = (a: AccessRule, b: AccessRule): boolean =>
-    (a.label === b.label && a.detail === b.detail) || (isStrict && a.needsAddress === true && b.needsAddress === true);
+/** Returns the first of `olds` that was as open, or else the opening. A rule that another one replaces opens nothing. */
+export function compare(open: Arrival, olds: Iterable<Arrival>): Arrival | Opening | null {
+  const isSame = (a: AccessRule, b: AccessRule): boolean => a.label === b.label && a.detail === b.detail;
   const lacking = ({ rules }: Arrival, from: Arrival): AccessRule | undefined =>
     from.rules.find((rule) => !rules.some((own) => isSame(own, rule)));
   let found: Opening | null = null;
   for (const closed of olds) {
     const rule = lacking(open, closed);
     if (rule === undefined && isAsPublic(closed.entrance.listener, open.entrance.listener)) return closed;
-    if (rule !== undefined && (isStrict || lacking(closed, open) === undefined)) found ??= { open, closed, rule };
+    if (rule !== undefined && lacking(closed, open) === undefined) found ??= { open, closed, rule };
   }
   return found;
 }

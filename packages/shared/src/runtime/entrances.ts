@@ -44,8 +44,6 @@ export interface AccessRule {
   readonly detail?: string;
   /** No password or address gets the request past this rule. */
   readonly refuses?: boolean;
-  /** Only clients in certain networks get past this rule. */
-  readonly needsAddress?: boolean;
   /** The rule is a setting of the listener, and applies to whole connections. */
   readonly isGate?: boolean;
 }
@@ -71,7 +69,7 @@ export function poolsOf({ pool, split, files }: ServingRoute): string[] {
 /** Returns the rules that a listener applies to the connections of a client. */
 export function gatesOf({ allow, deny, tls }: ServingListener, client: ExampleRequest): AccessRule[] {
   const gates: AccessRule[] = [];
-  if (allow && !meets(client, { clientIp: allow as string[] })) gates.push({ label: 'allow list', needsAddress: true });
+  if (allow && !meets(client, { clientIp: allow as string[] })) gates.push({ label: 'allow list' });
   if (deny && meets(client, { clientIp: deny as string[] })) gates.push({ label: 'deny list', refuses: true });
   if (tls?.clientCa && tls.clientAuth !== 'optional') gates.push({ label: CLIENT_CERTIFICATE });
   return gates.map((gate) => ({ ...gate, isGate: true }));
@@ -92,7 +90,7 @@ const filtersOf = (entrance: Entrance): AnyFilter[] =>
 /** A refusal from which some networks are exempt asks for an address, as a login asks for a password. */
 function refusal(label: string, conditions: AnyConditions | undefined): AccessRule {
   const exempt = (conditions?.not ?? []).flatMap(({ clientIp = [] }) => clientIp);
-  return exempt.length === 0 ? { label, refuses: true } : { label, detail: exempt.join(), needsAddress: true };
+  return exempt.length === 0 ? { label, refuses: true } : { label, detail: exempt.join() };
 }
 
 export function ruleOf(filter: AnyFilter & { readonly name?: string; readonly optional?: boolean }): AccessRule[] {
@@ -183,7 +181,7 @@ export class Entrances {
         yield {
           entrance,
           request,
-          rules: needsAddress ? [...rules, { label: CLIENT_IP_RULE, needsAddress }] : rules,
+          rules: needsAddress ? [...rules, { label: CLIENT_IP_RULE }] : rules,
         };
     }
   }

@@ -2,11 +2,9 @@
 export { certificateDigest } from './certificate-digest.ts';
 export * from './access-warnings.ts';
 export * from './aligned-interval.ts';
-export { BackendAnalysis } from './backend-findings.ts';
 export * from './backend-tls.ts';
 export * from '../certificate-facts.ts';
 export { CLIENT_IP_RULE, hasRules } from './entrances.ts';
-export { exampleText } from './example-requests.ts';
 export * from './failures.ts';
 export * from './http-client.ts';
 export * from './listening-socket.ts';

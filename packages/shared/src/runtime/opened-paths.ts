@@ -148,7 +148,7 @@ class Search {
       for (const forwarded of this.#analysis.examples(entrance, [other], [{}]))
         for (const open of entrances.arrivals(entrance, forwarded).filter(isAdmitted))
           for (const closed of entrances.arrivals(other, forwarded)) {
-            const opening = hasSameOrigin(open, closed) ? null : compare(strong(open), [strong(closed)], false);
+            const opening = hasSameOrigin(open, closed) ? null : compare(strong(open), [strong(closed)]);
             if (opening !== null && 'rule' in opening && this.#protects(opening, forwarded, pool))
               yield { forwarded, opening, other };
           }
@@ -236,6 +236,6 @@ const strong = (arrival: Arrival): Arrival => ({
 });
 
 function isAsOpen(arrival: Arrival, open: Arrival): boolean {
-  const result = compare(strong(open), [strong(arrival)], false);
+  const result = compare(strong(open), [strong(arrival)]);
   return result !== null && !('rule' in result);
 }

@@ -83,7 +83,7 @@ export async function putApp(exchange: Exchange): Promise<AppResult> {
 export async function postApps(exchange: Exchange): Promise<AppResult> {
   const { context, request } = exchange;
   const { apps, config, merged } = request.body as { apps: readonly unknown[]; config?: object; merged?: object };
-  const { keep, base, set, prune, dryRun } = request.query as AppParameters & { keep?: string; base?: number };
+  const { keep, base, set, prune, dryRun, source } = request.query as AppParameters & { keep?: string; base?: number };
   if (config === undefined && (keep ?? base ?? merged) !== undefined)
     throw new FlotillaError('BAD_REQUEST', 'keep, base and merged apply only to config; nothing was changed');
   if (prune === true && set === undefined)
@@ -111,7 +111,9 @@ export async function postApps(exchange: Exchange): Promise<AppResult> {
       const document = inConfigPaths(() => sealed(context.sealing, current.document));
       const proposal = proposeWithConfig(state, wishes, document, options);
       refuseDoubts(request, 'outdated', outdatedCopies(state, given));
-      const content = dryRun === true || clusterLevel(state) < LEVEL_OF.appSets ? null : packInput(own, keyring);
+      // The configuration of `expose` is an edit, and must not become the base of the cluster file.
+      const isBase = dryRun !== true && source !== 'expose' && clusterLevel(state) >= LEVEL_OF.appSets;
+      const content = isBase ? packInput(own, keyring) : null;
       const isEqual = given === own && current.kept.length === 0;
       const input = content && { file: UNSAVED_FILE, ...(parent !== undefined && { parent }), isEqual, ...content };
       return { ...proposal, ...(input && { input }), kept: [...current.kept, ...proposal.kept] };

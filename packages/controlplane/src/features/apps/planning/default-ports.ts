@@ -1,4 +1,4 @@
-/** Keeps an app that names no ports reachable if the node runs in a container. `expose` has the same rules. */
+/** Keeps an app that names no ports reachable if the node runs in a container. */
 import { FlotillaError } from '@flotilla/shared';
 import { type App, clientPort, DEFAULT_PORTS, type ListenerRef, type Placement } from '@flotilla/shared/apps';
 import { ownerOf } from '../../configuration/state/index.ts';

@@ -166,12 +166,15 @@ function expand(
     isDerived: !placement.warnings?.length,
     ...(redirectPort !== undefined && { redirectPort }),
   };
-  const resources = expandApp(app, placement, choices);
+  const provenance = provenanceAfter(batch, wish, row);
+  // Scripts find a route of `expose` by its host. The names of a team need the app's prefix, which keeps them apart.
+  const keepsNames = provenance.source === 'expose' && batch.options.isOfTeam !== true;
+  const resources = expandApp(app, placement, { ...choices, keepsNames });
   const restored = row?.versions.find(
     (version) => restores !== undefined && [version.revision, version.restores].includes(restores),
   );
   const pools = resources.pools.map((pool) => withKnownIds(batch, withDefaults(batch, pool, restored), applied));
-  return { ...resources, pools, ...choices, ...provenanceAfter(batch, wish, row) };
+  return { ...resources, pools, ...choices, ...provenance };
 }
 
 /** A rollback changes neither the source nor the set. */
