@@ -33,7 +33,7 @@ import { originOf } from './revision-line.ts';
 export interface Edits {
   /** The revision since which they were made. */
   readonly since: number;
-  /** Who has changed the configuration since then. */
+  /** Who has written to the cluster since then, as far as the history reaches. */
   readonly authors: readonly string[];
   /** The edits as a rendered diff. */
   readonly text: string;
@@ -99,7 +99,9 @@ export async function compareWithCluster(
   const merged = toDocument(value);
   if (conflicts.length === 0 && (await haveSameEffect([document, merged], (each) => preview(each, baseQuery))))
     return { ...compared, document };
-  const authors = history.filter((item) => item.revision > since).map(({ author }) => author || 'anonymous');
+  const authors = history
+    .filter((item) => item.revision > since && item.owners?.includes('cluster') !== false)
+    .map(({ author }) => author || 'anonymous');
   const text = renderBetween(sides.base, sides.live);
   return { ...compared, document, edits: { since, authors: [...new Set(authors.reverse())], text, merged, conflicts } };
 }

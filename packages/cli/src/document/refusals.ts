@@ -67,5 +67,7 @@ export function refusalError({ message, hint, conflicts }: Refusal): FlotillaErr
 export const refusalText = ({ message, conflicts }: Refusal): string =>
   oneLine(conflicts.length === 0 ? message : `${message} (${conflicts.join(', ')})`);
 
-export const describeEdits = ({ since, authors, text }: Edits): string =>
-  `Changed since revision ${since} by ${oneLine(authors.join(', '))}:\n${text}\n`;
+export function describeEdits({ since, authors, text }: Edits): string {
+  const by = authors.length === 0 ? '' : ` by ${oneLine(authors.join(', '))}`;
+  return `Changed since revision ${since}${by}:\n${text}\n`;
+}
