@@ -152,3 +152,13 @@ it('refuses an encrypted value, which a team need not know', async () => {
   const team = await teamOf('vault');
   expect(await statusOf(team('PUT', '/v1/secrets/vault', { value: '-----BEGIN SEALED SECRET-----\nAA==' }))).toBe(403);
 });
+
+it("prunes only the team's own apps of a set", async () => {
+  const team = await teamOf('own-*');
+  const fileOf = (app: string) => ({ app, hosts: [`${app}.test`], httpPort, plainHttp: true, routes: [{ respond: {} }] });
+  await must(admin('POST', '/v1/apps?set=sites', { apps: ['own-kept', 'own-gone', 'foreign'].map(fileOf) }));
+  const { apps } = await must(team('POST', '/v1/apps?set=sites&prune=true', { apps: [fileOf('own-kept')] }));
+  expect(apps).toMatchObject([{ change: 'unchanged' }, { name: 'own-gone', change: 'deleted' }]);
+  expect(await statusOf(admin('GET', '/v1/apps/foreign'))).toBe(200);
+  expect(await statusOf(admin('POST', '/v1/apps?prune=true', { apps: [] }))).toBe(400);
+});
