@@ -53,6 +53,6 @@ export class SharedDemo {
 
   async #configure(json: string, method = 'PUT', url = CONFIG_URL): Promise<void> {
     const send = `curl -sS --fail-with-body -X ${method} -H 'Content-Type: application/json'`;
-    await repeatCommand(this.shell, `${send} '${url}?force=true&wait=applied' -d '${json}'`);
+    await repeatCommand(this.shell, `${send} '${url}?force=true&changeApps=*&wait=applied' -d '${json}'`);
   }
 }
