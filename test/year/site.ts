@@ -298,7 +298,8 @@ export class Site implements Person {
     if (result.text.includes('this token has several apps')) args.push('--app', this.name);
     else if (!result.text.includes('belongs to somebody else')) return void succeeded(command, result);
     else if (!this.company.hasOwners) await this.company.must('delete', 'secret', name);
-    else await this.company.must(command === 'certs put' ? 'certs move' : 'secrets move', name, '--app', this.name);
+    else if (command === 'certs put') await this.company.must('certs move', name, '--app', this.name);
+    else await this.company.must('secrets move', name, '--app', this.name);
     await this.must(command, name, ...args);
   }
 
