@@ -13,7 +13,6 @@ import { hasAppItems } from './owners/owner-of.ts';
 import { unroutedHosts } from './resources/unrouted.ts';
 import { appRoutes } from './routes.ts';
 
-export { ownerOfItem } from './owners/owner-of.ts';
 export { fileOfApp } from './resources/versions.ts';
 export { Holdings, type ItemKind } from './scope/holdings.ts';
 export { checkBackend } from './scope/scope-backend.ts';

@@ -103,6 +103,7 @@ it('gives a token that is newer than the deletion of an app neither its secrets 
   for (const target of ['forum-users', 'forum-key']) await must(store(first, target));
   await must(store(admin, 'lent?allow=forum'));
   const { revision } = await must(apply(first, 'forum', login('forum-users')));
+  await must(first('PUT', '/v1/pools/forum/backends/old', { address: '127.0.1.3:80' }));
   await must(first('DELETE', '/v1/apps/forum'));
   await must(first('POST', '/v1/apps/forum/rollback'));
   await must(first('DELETE', '/v1/apps/forum'));
@@ -114,6 +115,7 @@ it('gives a token that is newer than the deletion of an app neither its secrets 
     expect(await statusOf(next('POST', '/v1/apps/forum/rollback', { revision }))).toBe(404);
     const { items } = await must(next('GET', '/v1/config/history'));
     expect(items).not.toContainEqual(expect.objectContaining({ revision }));
+    expect((await next('GET', '/v1/audit')).text).not.toContain('forum/old');
   };
   await expectNothingLeft();
   const { revision: guard } = await must(store(next, 'forum-users?guardMs=600000', 'bob'));

@@ -248,18 +248,20 @@ export function problems(body: ApiResponse<'GET /v1/problems'>, call: Call): typ
 }
 
 /** The target of a change of a pool or a backend is written as `pool NAME` or `backend POOL/ID`. */
-export function isOwnTarget(own: Holdings, target: string): boolean {
+export function isOwnTarget(own: Holdings, target: string, atMs = Infinity): boolean {
   const [, pool, bare] = /^(?:(?:pool|backend) ([\w-]+)(?:\/[\w-]+)?|([\w-]+)\/[\w-]+)$/.exec(target) ?? [];
-  return own.has('pool', pool ?? bare ?? '');
+  const app = own.state.appClaims.get(`pool/${pool ?? bare}`);
+  return app !== undefined && own.hasApp(app) && atMs > own.foreignUntilMs(app);
 }
 
 export const changes = only<{ author: string; timeMs: number; target: string }>(
-  ({ author, timeMs, target }, { own }) => own.hasAuthor(author, timeMs) || isOwnTarget(own, target),
+  ({ author, timeMs, target }, { own }) => own.hasAuthor(author, timeMs) || isOwnTarget(own, target, timeMs),
 );
 
 export function isOwnEntry(entry: ApiResponse<'GET /v1/journal'>['items'][number], call: Call): boolean {
   if (entry.kind === 'problem') return isOwnProblem(entry, call);
-  return call.own.hasAuthor(entry.author, Date.parse(entry.time)) || isOwnTarget(call.own, entry.subject);
+  const atMs = Date.parse(entry.time);
+  return call.own.hasAuthor(entry.author, atMs) || isOwnTarget(call.own, entry.subject, atMs);
 }
 
 export const journal = only(isOwnEntry);
