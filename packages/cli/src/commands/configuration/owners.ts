@@ -22,7 +22,7 @@ export function withOwnerOptions<C extends Command>(command: C): C {
       '--app <name>',
       "the app that owns it (default: the owner stays; if it is new, the cluster or the token's app)",
     )
-    .addOption(allow.argParser((app: string, before: readonly string[] = []) => [...before, app]));
+    .addOption(allow.argParser((app: string, before: readonly string[] | undefined) => [...(before ?? []), app]));
 }
 
 export const ownerQuery = ({ app, allow }: OwnerOptions): Query => ({ app, allow: allow?.join() });

@@ -157,7 +157,13 @@ it('refuses an encrypted value, which a team need not know', async () => {
 
 it("prunes only the team's own apps of a set", async () => {
   const team = await teamOf('own-*');
-  const fileOf = (app: string) => ({ app, hosts: [`${app}.test`], httpPort, plainHttp: true, routes: [{ respond: {} }] });
+  const fileOf = (app: string) => ({
+    app,
+    hosts: [`${app}.test`],
+    httpPort,
+    plainHttp: true,
+    routes: [{ respond: {} }],
+  });
   await must(admin('POST', '/v1/apps?set=sites', { apps: ['own-kept', 'own-gone', 'foreign'].map(fileOf) }));
   const { apps } = await must(team('POST', '/v1/apps?set=sites&prune=true', { apps: [fileOf('own-kept')] }));
   expect(apps).toMatchObject([{ change: 'unchanged' }, { name: 'own-gone', change: 'deleted' }]);
