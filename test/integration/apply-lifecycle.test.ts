@@ -60,14 +60,14 @@ it.runIf(hasRelease(commit))('reverts commits across an upgrade, a key rotation 
   git('init');
   await node.call('PATCH', '/v1/pools/theirs/backends/b1', { body: { weight: 7 } });
   await deploy(2, {}, { code: released });
-  await deploy(1);
-  await deploy(2);
+  await deploy(1, {}, { code: released });
 
   await node.process.end();
   await start(REPOSITORY);
   // The padding makes this a large document, which takes its own way into the log.
   const padding = Array.from({ length: 10 }, (_, at) => ({ name: `padding${at}`, value: 'x'.repeat(30_000) }));
   const secrets = [{ name: 'shared', value: 'ours' }, ...padding];
+  await deploy(2, {}, { code: released });
   await deploy(1);
   await deploy(2, { secrets });
   await node.call('PUT', '/v1/secrets/shared', { body: { value: 'theirs' } });
