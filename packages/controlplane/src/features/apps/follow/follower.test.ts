@@ -52,6 +52,18 @@ describe('the redirect', () => {
     expect([redirects(), log.describe('shop').edits]).toEqual([true, []]);
   });
 
+  it.for(['shop', 'shop-next'])('stays in a rollback of the app to a version from before it, with pool %s', (pool) => {
+    const file = shop({ pools: [{ name: 'shop-next', backends: ['127.0.0.1:2'] }] });
+    log.apply(file);
+    for (const listener of ['http', 'https'])
+      log.must({ type: 'resource.patch', kind: 'route', listener, name: 'shop', patch: { pool } });
+    issue();
+    log.apply({ ...file, algorithm: 'random' }, { edits: 'merge' });
+    log.rollBack('shop');
+    expect([redirects(), routesOf(log, 'https')[0]?.pool]).toEqual([true, pool]);
+    expect(log.describe('shop').edits).toHaveLength(pool === 'shop' ? 0 : 1);
+  });
+
   it('is there from the start if a rule protects the host', () => {
     log.apply(shop({ filters: [{ type: 'deny', when: { pathPrefix: '/admin' } }] }));
     expect(redirects()).toBe(true);

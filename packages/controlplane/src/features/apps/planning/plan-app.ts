@@ -49,7 +49,7 @@ import {
   takenOrigins,
   withKnownIds,
 } from './takeover.ts';
-import type { Target, TargetOrigin, Wish } from './target.ts';
+import type { PastEdits, Target, TargetOrigin, Wish } from './target.ts';
 import {
   appOf,
   type Expansion,
@@ -89,7 +89,7 @@ export function planApp(batch: Batch, wish: Wish): Target {
   ];
   const hasNewFilters = !isDeepStrictEqual(appliedApp?.filters ?? [], app.filters ?? []);
   const merged = edits.length === 0 ? null : mergeSites(...sides, hasNewFilters);
-  const restored = pastEdits ? mergeSites(pastEdits.before, pastEdits.after, sides[2], false).value : sides[2];
+  const restored = pastEdits ? withPastEdits(sides[2], pastEdits) : sides[2];
   const site = options.edits === 'merge' && merged?.conflicts.length === 0 ? merged.value : restored;
   const discardsAfter = options.edits === 'overwrite' && edits.length > 0 ? base?.revision : undefined;
 
@@ -143,6 +143,9 @@ export function planApp(batch: Batch, wish: Wish): Target {
     ],
   };
 }
+
+const withPastEdits = (wanted: Site, { before, after }: PastEdits): Site =>
+  mergeSites(before, withoutPlainCopies(before, after, wanted), wanted, false).value;
 
 function expand(
   batch: Batch,

@@ -118,7 +118,7 @@ function readPastEdits(rollback: Rollback, version: RestorableVersion): PastEdit
   // Edits that are older than the history may have come after the revision that the user means.
   if (isNamed && version.entry?.owners === undefined && editsOfApp(past).length > 0) return undefined;
   const edits = {
-    before: withoutStates(expandedSite(expansionOf(version.file))),
+    before: withoutStates(expandedSite(expansionOf(past.file))),
     after: withListedCertificates(past),
     origins: [...past.origins].filter(([, { listener }]) => state.listeners.has(listener.name)),
   };

@@ -59,13 +59,18 @@ function kindOf(entry: HistoryRow | undefined, stored: VersionRow | undefined, d
   return discardsAfter === undefined ? 'edit' : 'rollback';
 }
 
+export interface PastApp extends LiveApp {
+  /** The file with its expansion of that time, which may lack a redirect that the cluster has added since. */
+  readonly file: VersionRow;
+}
+
 /** Returns the app as it was served in a version, or undefined if the history cannot tell. */
 export function readVersion(
   state: ReadonlyState,
   row: AppRow,
   line: readonly Version[],
   { revision, file }: RestorableVersion,
-): LiveApp | undefined {
+): PastApp | undefined {
   // A version lasts until the next one, so it can be read at a later revision than its own.
   const oldest = readHistory(state).findLast(({ owners }) => owners !== undefined)?.previousRevision ?? Infinity;
   const at = Math.max(revision, oldest);
@@ -78,8 +83,9 @@ export function readVersion(
       ...version,
       ...(undoneRevision <= at && { undoneRevision }),
     }));
-  const [past, pastRow] = [stateAt(state, at), { ...row, owns: asOfRevision(file, at).owns, versions }];
-  return readLiveApp(past, routesOfApps(past, [pastRow]), pastRow);
+  const pastFile = asOfRevision(file, at);
+  const [past, pastRow] = [stateAt(state, at), { ...row, owns: pastFile.owns, versions }];
+  return { ...readLiveApp(past, routesOfApps(past, [pastRow]), pastRow), file: pastFile };
 }
 
 const isRestorable = (version: Version): version is RestorableVersion => version.file !== undefined;
