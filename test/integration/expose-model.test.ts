@@ -3,14 +3,8 @@ import { expect, it } from 'vitest';
 import { loadExpose } from '@flotilla/cli/testing';
 import { compileListener, decideRoute, routeQuery } from '@flotilla/dataplane/table';
 import type { Config } from '@flotilla/shared';
-import {
-  type App,
-  choosePlacement,
-  describeSite,
-  type Document,
-  expandApp,
-  replaceResources,
-} from '@flotilla/shared/apps';
+import { choosePlacement, expandApp, replaceResources } from '@flotilla/controlplane/testing';
+import { type App, describeSite, type Document } from '@flotilla/shared/apps';
 import { accessView, openedPaths } from '@flotilla/shared/runtime';
 import { routeSpec, validateConfig } from '@flotilla/shared/schema';
 import { CERTIFICATE_ONE, CERTIFICATE_TWO, freshSeed, rounds } from '@flotilla/shared/testing';

@@ -4,6 +4,7 @@
  */
 export { startControl } from './control.ts';
 export type * from './ports.ts';
+export { type AppFiles, checkAppsOffline } from './features/apps/index.ts';
 export { checkDocument, type DocumentCheck } from './features/configuration/check-document.ts';
 export { dockerProvider } from './features/docker/index.ts';
 export { Keyring, type KeySources } from './secrets/keyring.ts';

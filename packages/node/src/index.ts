@@ -1,7 +1,7 @@
 /** The node process that `flotilla node` runs: settings, supervisor and signal handling. */
 export { runNode } from './run-node.ts';
 export type { Issuer } from './own-certificate.ts';
-export { checkDocument, type DocumentCheck } from './check-document.ts';
+export { checkAppsOffline, checkDocument, type DocumentCheck } from './check-document.ts';
 export { checkIngresses } from '@flotilla/kubernetes';
 export { readPidFile, removePidFile, writePidFile } from './pid-file.ts';
 export { keyIdsOf, readStoredLog, recoverDataDir, restoreInto } from './recovery.ts';

@@ -5,7 +5,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { type ErrorDetail, isObject } from '@flotilla/shared';
-import { FILE_FIELDS, invisibleCause, Positions, type Step } from '@flotilla/shared/yaml';
+import { FILE_FIELDS, invisibleCause, pathOf, Positions, type Step, stepsOf } from '@flotilla/shared/yaml';
 
 export interface SourceFile {
   /** The name for messages. */
@@ -22,24 +22,8 @@ export interface Located extends ErrorDetail {
 
 /** Each error costs a pass over the text. Larger files are generated, so nothing was pasted into them. */
 const EXPLAINED_MAX_CHARS = 262_144;
-const STEP = /\[(\d+)\]|\[("(?:[^"\\\p{Cc}]|\\["\\bfnrt]|\\u[\da-f]{4})*")\]|([^.[]+)/gu;
 /** A reference to another item, as in `is already the name of pools[0]`. */
 const MENTION = /(?<= )(?:listeners|pools|certificates|secrets|steering(?:\.\w+)+)\[\d+\](?:\.\w+|\[\d+\])*/g;
-
-export function stepsOf(path: string): Step[] {
-  return Array.from(path.matchAll(STEP), ([, index, quoted, name = '']) => {
-    if (index !== undefined) return Number(index);
-    return quoted === undefined ? name : (JSON.parse(quoted) as string);
-  });
-}
-
-export function pathOf(steps: readonly Step[]): string {
-  const isName = (step: Step): boolean => typeof step === 'string' && /^[\w$-]+$/.test(step);
-  return steps
-    .map((step) => (isName(step) ? `.${step}` : `[${JSON.stringify(step)}]`))
-    .join('')
-    .replace(/^\./, '');
-}
 
 /** Formats the location like a compiler, so that editors and terminals can open it. */
 export function locationText({ file, line, column, path }: Located): string {

@@ -3,15 +3,16 @@ import { isDeepStrictEqual } from 'node:util';
 import { EXIT, formatHostPort } from '@flotilla/shared';
 import {
   type Document,
-  expandApp,
   freeName,
   isAddress,
   isForHost,
   isPoolShared,
   type Listener,
+  mainPoolOf,
   namesOf,
   type Route,
   withItem,
+  withSiteDefaults,
 } from '@flotilla/shared/apps';
 import { CliError } from '../cli-error.ts';
 import { mainRouteOf, remainderOf } from './main-route.ts';
@@ -34,7 +35,8 @@ export function proxyAll(current: Document, port: number, backends: Backends): E
   const isChanged = !isDeepStrictEqual({ name: kept, ...settings }, previous);
   // Other sites keep their backends, so the proxy gets a copy of a shared pool.
   const pool = isChanged && isPoolShared(current, kept, ALL_HOSTS) ? free : kept;
-  const { pools } = expandApp({ ...settings, app: pool, hosts: [] }, { hosts: [], ordered: [], ownListener: null });
+  const own = mainPoolOf({ ...settings, app: pool, hosts: [] }, pool);
+  const pools = own === null ? [] : [withSiteDefaults(own, [])];
   const main = withHostRewrite(found?.pool ? found : remainderOf(found), previous?.backends ?? [], backends);
   const routes = listener.routes.map((route) => {
     if (route === found) return { ...main, pool };

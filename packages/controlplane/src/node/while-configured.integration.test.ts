@@ -7,7 +7,7 @@ import { waitFor } from '@flotilla/shared/testing';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { TestCluster, TestNode } from '../testing/control-cluster.ts';
 
-const ON_DEMAND = ['acme/issuer.ts', 'acme/order.ts', 'apps/retire.ts', 'visits/visits.ts', 'visits/visitor.ts'];
+const ON_DEMAND = ['acme/issuer.ts', 'acme/order.ts', 'follow/follower.ts', 'visits/visits.ts', 'visits/visitor.ts'];
 
 const session = new Session();
 /** The number of calls, by file and name of the function. */

@@ -22,3 +22,6 @@ export { ClientPaths } from '../features/sites/client-paths.ts';
 export { lostFailover } from '../features/sites/lost-failover.ts';
 export { nameReport } from '../features/sites/name-report.ts';
 export { AppLog, type AppLogOptions } from '../features/apps/testing/app-log.ts';
+export { expandApp } from '../features/apps/expansion/expand.ts';
+export { choosePlacement } from '../features/apps/expansion/placement.ts';
+export { replaceResources } from '../features/apps/expansion/resources.ts';

@@ -2,7 +2,7 @@
 import { accessFilters, admitsRequests, isProtected } from '../route-order/index.ts';
 import { NEWEST_LEVEL, PoolSchema, RouteSchema, withPreviousDefaults } from '../schema/index.ts';
 import { omitDefaults } from '../traversal.ts';
-import { covers } from './certificates.ts';
+import { covers } from './certificate-names.ts';
 import { type Document, freeName, type Listener, namesOf, type Pool, type Route } from './document.ts';
 import { isForHost, isPublicName, servesHttp } from './hosts.ts';
 import { directoryOf, findOrder, hasSameSettings, shortSettings } from './orders.ts';

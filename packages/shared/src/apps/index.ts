@@ -1,18 +1,17 @@
 /**
- * An app is one site, written as a unit. These pure functions turn it into ordinary resources, so the proxy does not know
- * about apps. `choosePlacement` reads the cluster, `expandApp` builds the resources, and `replaceResources` puts them in.
+ * The schema of an app, and the functions for hosts and routes that the command and the state machine share. The rules that
+ * turn an app into resources are in the control plane, in `features/apps`.
  */
-export * from './certificates.ts';
+export * from './certificate-names.ts';
 export * from './client-ports.ts';
 export * from './cluster-part.ts';
 export * from './describe.ts';
 export * from './document.ts';
-export * from './expand.ts';
 export * from './host-routes.ts';
 export * from './hosts.ts';
 export * from './orders.ts';
-export * from './placement.ts';
-export * from './resources.ts';
+export * from './pool-defaults.ts';
+export * from './rules.ts';
 export * from './schema.ts';
 export * from './site-view.ts';
 export * from './size.ts';

@@ -1,34 +1,12 @@
-/** Derives the ACME settings for a host from its app's file and the cluster's settings. */
+/** Reads and compares the ACME settings of certificates. */
 import { isSame } from '../merge.ts';
 import { AcmeSchema, DEFAULT_ACME_DIRECTORY } from '../schema/index.ts';
 import { omitDefaults } from '../traversal.ts';
-import type { Acme, Certificate, Document } from './document.ts';
-import { PlacementError } from './placement-error.ts';
-import type { App } from './schema.ts';
+import type { Acme, Certificate } from './document.ts';
 
 export type OrderSettings = Omit<Acme, 'domains'>;
 
-export interface Order {
-  readonly settings: OrderSettings;
-  /** Set if the order has settings that no file names. */
-  readonly warning?: string;
-}
-
-export interface OrderSources extends Pick<Document, 'settings'> {
-  /** The orders of the cluster itself. They have the CA bundle and the account for their CA. */
-  readonly ofCluster: readonly Acme[];
-  /** The orders that the app has now. */
-  readonly ofApp: readonly Acme[];
-  /** The host's order from before, if the file's `acme` is still the same. */
-  readonly kept: Acme | undefined;
-  /** True if that order came with a takeover, or from a version that did not derive it from the files. */
-  readonly isInherited: boolean;
-}
-
 export const directoryOf = (acme?: OrderSettings | null): string => acme?.directory ?? DEFAULT_ACME_DIRECTORY;
-
-export const isLetsEncrypt = (acme: OrderSettings): boolean =>
-  URL.parse(directoryOf(acme))?.hostname.endsWith('.letsencrypt.org') === true;
 
 export const findOrder = (certificates: readonly Certificate[], host: string): Certificate | undefined =>
   certificates.find(({ acme }) => acme?.domains.length === 1 && acme.domains[0] === host);
@@ -45,36 +23,4 @@ export function shortSettings(acme: OrderSettings): OrderSettings {
 export function hasSameSettings(a: OrderSettings, b: OrderSettings): boolean {
   const [left, right] = [shortSettings(a), shortSettings(b)];
   return Object.keys({ ...left, ...right }).every((key) => isSame(Reflect.get(left, key), Reflect.get(right, key)));
-}
-
-const lineFor = (acme: OrderSettings): string =>
-  `acme: ${JSON.stringify({ directory: directoryOf(acme), ...shortSettings(acme) })}`;
-
-export const keeping = (host: string, settings: OrderSettings): Order => ({
-  settings,
-  warning: `the certificate of ${host} keeps a CA or settings that a new cluster would not give it; add the line ${lineFor(settings)}, or name another CA there`,
-});
-
-/** Throws if Let's Encrypt would learn of a name only because no file names the CA that is in use. */
-export function orderOf({ acme }: App, host: string, sources: OrderSources): Order {
-  const { settings, ofCluster, ofApp, kept, isInherited } = sources;
-  const common = settings?.acme;
-  const directory = acme?.directory ?? directoryOf(common);
-  const account = [...(common ? [common] : []), ...ofCluster].find((item) => directoryOf(item) === directory);
-  const wanted = { ...shortSettings(accountOf(account)), ...acme };
-  const isDefault = acme?.directory === undefined && directory === DEFAULT_ACME_DIRECTORY;
-  if (kept !== undefined && (acme?.directory ?? directoryOf(kept)) === directoryOf(kept)) {
-    // Renewals may depend on what an order has inherited, such as a challenge, a CA bundle or an account.
-    const own = isInherited || (isDefault && !isLetsEncrypt(kept)) ? { ...shortSettings(kept), ...acme } : wanted;
-    if (!hasSameSettings(own, wanted)) return keeping(host, own);
-    if (directoryOf(kept) === directory) return { settings: wanted };
-  }
-  const inUse = [...ofApp, ...ofCluster.filter(({ domains }) => !common || domains.includes(host))];
-  const other = inUse.find((order) => isDefault && !isLetsEncrypt(order));
-  if (other === undefined) return { settings: wanted };
-  const lines = `${lineFor({ ...accountOf(other), ...acme })}, or for Let's Encrypt ${lineFor(wanted)}`;
-  throw new PlacementError(
-    'unnamed-ca',
-    `no CA is named for ${host}, but a private one is in use; add the line ${lines}`,
-  );
 }

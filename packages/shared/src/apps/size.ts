@@ -2,7 +2,7 @@
 import type { ErrorDetail } from '../errors.ts';
 import { ITEM_BYTES, ROUTES_MAX_COUNT, sizeOf } from '../schema/index.ts';
 import type { Route } from './document.ts';
-import { rulesFor, rulesOf } from './expand.ts';
+import { rulesFor, rulesOf } from './rules.ts';
 import { type App, mainPoolOf } from './schema.ts';
 
 /** A version of an app stores its expansion as one text, which must fit into a command of the log. */

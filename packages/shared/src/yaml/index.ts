@@ -22,6 +22,7 @@ export { readCertificateFiles } from './certificate-files.ts';
 export { invisibleCause } from './invisible.ts';
 export { blankJsonComments } from './json-comments.ts';
 export { yaml } from './libraries.ts';
+export { pathOf, stepsOf } from './paths.ts';
 export { type Position, Positions, type Step } from './positions.ts';
 
 const LARGE_CHARS = 1_048_576;

@@ -11,11 +11,17 @@ import type { AppFollower } from './follow/follower.ts';
 import { providedRivals, takenHosts } from './gate/rivals.ts';
 import { hasAppItems } from './owners/owner-of.ts';
 import { unroutedHosts } from './resources/unrouted.ts';
+import type { AppFiles } from './offline/check.ts';
 import { appRoutes } from './routes.ts';
 
 export { fileOfApp } from './resources/versions.ts';
 export { Holdings, type ItemKind } from './scope/holdings.ts';
 export { checkBackend } from './scope/scope-backend.ts';
+
+export type { AppFiles } from './offline/check.ts';
+
+/** The rules of apps are loaded on first use. */
+export const checkAppsOffline = async (files: AppFiles) => (await import('./offline/check.ts')).checkAppsOffline(files);
 
 export const apps: Feature = (services) => ({
   routes: (app) => appRoutes(app, configContext(services), services.settings),

@@ -6,6 +6,7 @@ import { configRoutes } from './document-routes.ts';
 import { resourceRoutes } from './resource-routes.ts';
 import type { ConfigContext } from './submit.ts';
 
+export { checkDocument, type DocumentCheck } from './check-document.ts';
 export { refuseLargeInput } from './admission.ts';
 export type { Intention } from './app-gate.ts';
 export { ALL_KEPT, canonicalConfig, invalidInput } from './canonical.ts';

@@ -3,8 +3,9 @@
  * gets any certificate of its listener that has its name. Afterwards that holds only for those that the cluster offers.
  */
 import { LEVEL_OF, type StoredListener } from '@flotilla/shared';
-import { type App, type Resources, siteOf } from '@flotilla/shared/apps';
+import { type App, siteOf } from '@flotilla/shared/apps';
 import { DEFAULT_ACME_DIRECTORY } from '@flotilla/shared/schema';
+import type { Resources } from '../../features/apps/expansion/resources.ts';
 import { currentVersion, keyOf, liveApps, namesIn } from '../../features/apps/state/rows.ts';
 import type { AppRow } from '../../features/apps/state/tables.ts';
 import { readSettings, rowsOf } from '../../features/configuration/state/index.ts';

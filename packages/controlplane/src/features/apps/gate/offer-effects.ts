@@ -1,6 +1,7 @@
 /** Predicts the certificates that the leader will give to apps after a change of what the cluster offers. */
 import { FlotillaError, isSame } from '@flotilla/shared';
-import { type Certificate, directoryOf, type Placement } from '@flotilla/shared/apps';
+import { type Certificate, directoryOf } from '@flotilla/shared/apps';
+import type { Placement } from '../expansion/placement.ts';
 import type { ReadonlyState } from '../../../state-machine/index.ts';
 import { type ConfigPlan, servedCertificate, stateAfter } from '../../configuration/state/index.ts';
 import { Batch } from '../planning/batch.ts';

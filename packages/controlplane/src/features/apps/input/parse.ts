@@ -5,7 +5,6 @@ import {
   AppSchema,
   covers,
   DEFAULT_PORTS,
-  expandApp,
   isAddress,
   rulesOf,
   sizeErrors,
@@ -14,6 +13,7 @@ import {
 import { routeFindings } from '@flotilla/shared/runtime';
 import { NEWEST_LEVEL, type Validated, validateConfig, validateRelations } from '@flotilla/shared/schema';
 import { canonicalize } from '@flotilla/shared/yaml';
+import { expandApp } from '../expansion/expand.ts';
 import { ALL_KEPT, findContentErrors, invalidInput } from '../../configuration/index.ts';
 import { type Reference, referencesIn, withStandIns } from '../../configuration/state/index.ts';
 import { itemPath, routePath, within } from './file-paths.ts';

@@ -1,7 +1,8 @@
 /** What the apps of one request share while they are planned: the state, its indexes, and each other's names. */
 import { type ErrorDetail, FlotillaError } from '@flotilla/shared';
-import { type Certificate, type ListenerRef, siteOf, widerHosts } from '@flotilla/shared/apps';
+import { type Certificate, siteOf, widerHosts } from '@flotilla/shared/apps';
 import { ERRORS_MAX_COUNT } from '@flotilla/shared/schema';
+import type { ListenerRef } from '../expansion/placement.ts';
 import type { ReadonlyState } from '../../../state-machine/index.ts';
 import { type LiveRoutes, readRoutes } from '../resources/site.ts';
 import { keyOf, liveApp, namesIn } from '../state/rows.ts';

@@ -1,8 +1,9 @@
 /** Turns the targets of apps into the delta that writes their routes, pools and certificates. It removes no items yet. */
 import { isSame } from '@flotilla/shared';
-import { isAddress, type ListenerRef } from '@flotilla/shared/apps';
+import { isAddress } from '@flotilla/shared/apps';
 import { CertificateSchema, ListenerSchema, PoolSchema } from '@flotilla/shared/schema';
 import { omitDefaults } from '@flotilla/shared/yaml';
+import type { ListenerRef } from '../expansion/placement.ts';
 import type { ReadonlyState } from '../../../state-machine/index.ts';
 import { type Delta, EMPTY_DELTA, type StoredRoute } from '../../configuration/state/index.ts';
 import { CertificateChoice, positionOn } from '../resources/certificate-choice.ts';

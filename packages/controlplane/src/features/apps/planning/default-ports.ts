@@ -1,6 +1,7 @@
 /** Keeps an app that names no ports reachable if the node runs in a container. */
 import { FlotillaError } from '@flotilla/shared';
-import { type App, clientPort, DEFAULT_PORTS, type ListenerRef, type Placement } from '@flotilla/shared/apps';
+import { type App, clientPort, DEFAULT_PORTS } from '@flotilla/shared/apps';
+import type { ListenerRef, Placement } from '../expansion/placement.ts';
 import { ownerOf } from '../../configuration/state/index.ts';
 import type { Batch } from './batch.ts';
 import { reachablePorts, unpublishedWarnings } from '../resources/client-ports.ts';

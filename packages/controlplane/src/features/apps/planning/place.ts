@@ -4,20 +4,18 @@ import { FlotillaError, LEVEL_OF, type StoredListener } from '@flotilla/shared';
 import {
   type App,
   type Certificate,
-  choosePlacement,
-  type CertificateContext,
   DEFAULT_PORTS,
   freeName,
-  namesOf,
   type Listener,
-  type Placement,
-  PlacementError,
-  type PlacementObstacle,
+  namesOf,
   siteOf,
   widerHosts,
   wildcardOf,
 } from '@flotilla/shared/apps';
 import { resolveListenerAddress } from '@flotilla/shared/schema';
+import type { CertificateContext } from '../expansion/certificates.ts';
+import { PlacementError, type PlacementObstacle } from '../expansion/placement-error.ts';
+import { choosePlacement, type Placement } from '../expansion/placement.ts';
 import {
   activeSteering,
   ownerOf,

@@ -1,16 +1,10 @@
 /** Decides what one app is to be after it is applied, deleted, or put into maintenance. */
 import { isDeepStrictEqual } from 'node:util';
 import { type ErrorDetail, isSame, type StoredListener } from '@flotilla/shared';
-import {
-  type App,
-  DEFAULT_PORTS,
-  expandApp,
-  namesOf,
-  type Placement,
-  type Pool,
-  publishedHttpsPort,
-} from '@flotilla/shared/apps';
+import { type App, DEFAULT_PORTS, namesOf, type Pool, publishedHttpsPort } from '@flotilla/shared/apps';
 import { HTTP_USE, withCurrentDefaults, withDefaultsOf } from '@flotilla/shared/schema';
+import { expandApp } from '../expansion/expand.ts';
+import type { Placement } from '../expansion/placement.ts';
 import type { ReadonlyState } from '../../../state-machine/index.ts';
 import { defaultsLevel } from '../../configuration/index.ts';
 import { type StoredRoute, withoutAssignments } from '../../configuration/state/index.ts';

@@ -1,6 +1,7 @@
 /** Checks how a planned change of apps affects other sites, and how those affect the apps. */
 import { type ErrorDetail, KIND_OF, LEVEL_OF } from '@flotilla/shared';
-import { type ListenerRef, servesHttp, widerHosts, wildcardOf } from '@flotilla/shared/apps';
+import { servesHttp, widerHosts, wildcardOf } from '@flotilla/shared/apps';
+import type { ListenerRef } from '../expansion/placement.ts';
 import { clusterLevel, type ReadonlyState } from '../../../state-machine/index.ts';
 import { certificateId } from '../../acme/state/index.ts';
 import { hidesCertificate } from '../../configuration/index.ts';

@@ -1,15 +1,7 @@
 /** Decides what an app inherits from the resources that already exist for its hosts and names. */
 import { type ErrorDetail, isSame, refusesAll, type StoredListener } from '@flotilla/shared';
-import {
-  type App,
-  hasDerivedId,
-  isConditional,
-  namesOf,
-  type Pool,
-  servesHttp,
-  siteOf,
-  widerHosts,
-} from '@flotilla/shared/apps';
+import { type App, isConditional, namesOf, type Pool, servesHttp, siteOf, widerHosts } from '@flotilla/shared/apps';
+import { hasDerivedId } from '../expansion/expand.ts';
 import { DNS_USER } from '../../configuration/index.ts';
 import {
   ownerOf,

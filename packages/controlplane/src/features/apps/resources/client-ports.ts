@@ -1,6 +1,7 @@
 /** Tells under which URL clients reach an app on this node, and which of its ports they cannot reach. */
 import type { ErrorDetail } from '@flotilla/shared';
-import { clientPort, type ListenerRef } from '@flotilla/shared/apps';
+import { clientPort } from '@flotilla/shared/apps';
+import type { ListenerRef } from '../expansion/placement.ts';
 import type { ControlSettings } from '../../../ports.ts';
 import { type Origin, originName } from './site.ts';
 

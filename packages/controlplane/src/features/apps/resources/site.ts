@@ -3,7 +3,7 @@
  * are identified by their port, because a cluster's file can rename them.
  */
 import { FlotillaError, type PoolConfig, type StoredBackend, type StoredListener } from '@flotilla/shared';
-import { DEFAULT_PORTS, type ListenerRef, type Resources, routesByHost, servesHttp } from '@flotilla/shared/apps';
+import { DEFAULT_PORTS, routesByHost, servesHttp } from '@flotilla/shared/apps';
 import {
   type AcmeConfig,
   AcmeSchema,
@@ -18,6 +18,8 @@ import {
   validateItem,
   validatePool,
 } from '@flotilla/shared/schema';
+import type { ListenerRef } from '../expansion/placement.ts';
+import type { Resources } from '../expansion/resources.ts';
 import { backendKey, type ReadonlyState } from '../../../state-machine/index.ts';
 import type { PoolRow } from '../../../state/rows.ts';
 import { rowsOf, type StoredRoute, withoutAssignments } from '../../configuration/state/index.ts';

@@ -1,9 +1,10 @@
 /** Reads and writes the stored versions of an app, and compares them with the live resources. */
 import { createHash } from 'node:crypto';
 import { type ConfigChange, FlotillaError, merge } from '@flotilla/shared';
-import { type App, namesOf, type Resources } from '@flotilla/shared/apps';
+import { type App, namesOf } from '@flotilla/shared/apps';
 import { AcmeSchema, KEPT_KEY } from '@flotilla/shared/schema';
 import { omitDefaults } from '@flotilla/shared/yaml';
+import type { Resources } from '../expansion/resources.ts';
 import type { ReadonlyState } from '../../../state-machine/index.ts';
 import { byCodeUnit } from '../../../state/table.ts';
 import { editsOf } from './edits.ts';

@@ -1,22 +1,13 @@
 /** Expands apps into an empty cluster for `validate`, and traces each path of the result back to their files. */
 import { rootCertificates } from 'node:tls';
-import { type ErrorDetail, isObject } from '@flotilla/shared';
-import {
-  type App,
-  type Certificate,
-  choosePlacement,
-  type Document,
-  expandApp,
-  isAddress,
-  NO_RESOURCES,
-  type Placement,
-  PlacementError,
-  type PlacementObstacle,
-  replaceResources,
-} from '@flotilla/shared/apps';
+import { type ErrorDetail, FlotillaError, isObject } from '@flotilla/shared';
+import { type App, type Certificate, type Document, isAddress } from '@flotilla/shared/apps';
 import { validateConfig } from '@flotilla/shared/schema';
-import { refusal } from '../document/config-source.ts';
-import { pathOf, stepsOf } from '../document/locations.ts';
+import { pathOf, stepsOf } from '@flotilla/shared/yaml';
+import { expandApp } from '../expansion/expand.ts';
+import { PlacementError, type PlacementObstacle } from '../expansion/placement-error.ts';
+import { choosePlacement, type Placement } from '../expansion/placement.ts';
+import { NO_RESOURCES, replaceResources } from '../expansion/resources.ts';
 
 /** Marks an object with its origin. Copies keep a symbol, and validation does not see it. */
 const ORIGIN = Symbol('origin');
@@ -54,6 +45,11 @@ const OBSTACLE_FIELDS: Readonly<Record<string, string>> = {
   'https-port-taken': 'httpsPort',
   'several-listeners': 'address',
 };
+
+export function refusal(details: readonly ErrorDetail[]): FlotillaError {
+  const message = `the configuration has ${details.length} error${details.length === 1 ? '' : 's'}`;
+  return new FlotillaError('INVALID_CONFIG', message, { details, hint: 'Correct the errors listed above.' });
+}
 
 export class OfflineCluster {
   document: Document & { readonly secrets?: readonly { readonly name: string }[] };

@@ -1,6 +1,8 @@
 /** Tests the choice of listeners and certificates for an app, and the classes of host names on which it depends. */
+import { type App, canonicalHost, isPublicName } from '@flotilla/shared/apps';
 import { expect, it } from 'vitest';
-import { type App, canonicalHost, choosePlacement, type Cluster, isPublicName, PlacementError } from './index.ts';
+import { PlacementError } from './placement-error.ts';
+import { choosePlacement, type Cluster } from './placement.ts';
 
 const DIRECTORY = 'https://ca.test/directory';
 const web = { name: 'web', port: 80, protocol: 'http', routes: [] };

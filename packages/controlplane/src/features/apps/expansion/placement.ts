@@ -1,14 +1,20 @@
 /** Makes the decisions about an app that depend on the cluster: its listeners, its certificates and when HTTP redirects. */
-import { accessFilters } from '../route-order/index.ts';
-import { resolveListenerAddress } from '../schema/index.ts';
+import { accessFilters } from '@flotilla/shared';
+import {
+  type App,
+  type Certificate,
+  DEFAULT_PORTS,
+  type Document,
+  freeName,
+  isConditional,
+  isForHost,
+  type Listener,
+  namesOf,
+  viewOf,
+} from '@flotilla/shared/apps';
+import { resolveListenerAddress } from '@flotilla/shared/schema';
 import { type CertificateContext, chooseCertificate } from './certificates.ts';
-import { type Certificate, type Document, freeName, type Listener, namesOf } from './document.ts';
-import { isConditional, isForHost } from './hosts.ts';
 import { PlacementError } from './placement-error.ts';
-import { type App, DEFAULT_PORTS } from './schema.ts';
-import { viewOf } from './site-view.ts';
-
-export { PlacementError, type PlacementObstacle } from './placement-error.ts';
 
 type Scheme = 'http' | 'https';
 

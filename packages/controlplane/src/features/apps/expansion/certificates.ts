@@ -1,10 +1,23 @@
 /** Decides whether a host uses HTTPS, and selects or orders its certificate. docs/owners.md has the rules. */
-import { certificateFacts } from '../certificate-facts.ts';
-import { type Acme, type Certificate, type Document, freeName, type Listener, namesOf } from './document.ts';
-import { isAddress, isPublicName } from './hosts.ts';
-import { directoryOf, findOrder, isLetsEncrypt, keeping, type Order, orderOf } from './orders.ts';
+import {
+  type Acme,
+  type App,
+  type Certificate,
+  covers,
+  directoryOf,
+  type Document,
+  findOrder,
+  freeName,
+  isAddress,
+  isPublicName,
+  type Listener,
+  namesOf,
+  serverNamesOf,
+  wildcardOf,
+} from '@flotilla/shared/apps';
+import { certificateFacts } from '@flotilla/shared/runtime';
+import { isLetsEncrypt, keeping, type Order, orderOf } from './orders.ts';
 import { PlacementError } from './placement-error.ts';
-import type { App } from './schema.ts';
 
 export interface CertificateContext extends Pick<Document, 'certificates' | 'settings'> {
   readonly nowMs: number;
@@ -111,21 +124,10 @@ function commonCertificate(app: App, host: string, shared: readonly Certificate[
   return usable.find((item) => isAvailable(item, context)) ?? usable[0];
 }
 
-/** A wildcard in a certificate stands for exactly one label (RFC 9525 §6.3). */
-export const wildcardOf = (host: string): string => host.replace(/^[^.]+\./, '*.');
-
 function named(certificates: readonly Certificate[], name: string): Certificate {
   const found = certificates.find((item) => item.name === name);
   if (found === undefined) throw new PlacementError('unknown-certificate', `there is no certificate "${name}"`);
   return found;
-}
-
-export const serverNamesOf = ({ acme, certPem = '' }: Certificate): readonly string[] =>
-  acme?.domains ?? certificateFacts(certPem)?.dnsNames ?? [];
-
-export function covers(certificate: Certificate, host: string): boolean {
-  const names = serverNamesOf(certificate);
-  return names.includes(host) || names.includes(wildcardOf(host));
 }
 
 const isExpired = ({ certPem = '' }: Certificate, nowMs: number): boolean =>

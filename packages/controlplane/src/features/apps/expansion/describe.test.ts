@@ -1,8 +1,11 @@
 /** Tests how a running site is read as an app. `test/integration/expose-model.test.ts` compares the responses. */
+import { describeSite, type Document, validateApp } from '@flotilla/shared/apps';
+import { validateConfig } from '@flotilla/shared/schema';
+import { CERTIFICATE_ONE } from '@flotilla/shared/testing';
 import { expect, it } from 'vitest';
-import { validateConfig } from '../schema/index.ts';
-import { CERTIFICATE_ONE } from '../testing/index.ts';
-import { choosePlacement, describeSite, type Document, expandApp, replaceResources, validateApp } from './index.ts';
+import { expandApp } from './expand.ts';
+import { choosePlacement } from './placement.ts';
+import { replaceResources } from './resources.ts';
 
 const match = { host: 'a.test' };
 const web = (...routes: object[]) => ({ name: 'web', port: 80, protocol: 'http', routes });

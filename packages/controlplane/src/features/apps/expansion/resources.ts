@@ -1,7 +1,15 @@
 /** Replaces the resources of one site in a document, without touching those of other sites. */
-import { type Certificate, type Document, type Listener, namesOf, type Pool, withItem } from './document.ts';
-import { replaceRoutes, routesByHost } from './host-routes.ts';
-import { servesHttp } from './hosts.ts';
+import {
+  type Certificate,
+  type Document,
+  type Listener,
+  namesOf,
+  type Pool,
+  replaceRoutes,
+  routesByHost,
+  servesHttp,
+  withItem,
+} from '@flotilla/shared/apps';
 
 export interface Resources {
   /** The site owns all HTTP routes for these hosts, on every listener. */

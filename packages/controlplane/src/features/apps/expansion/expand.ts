@@ -1,0 +1,57 @@
+/** Expands an app into listeners, routes, pools and certificates. The result depends only on the arguments. */
+import {
+  type App,
+  DEFAULT_PORTS,
+  type ExpandOptions,
+  type Listener,
+  mainPoolOf,
+  type Route,
+  rulesFor,
+  rulesOf,
+  withSiteDefaults,
+} from '@flotilla/shared/apps';
+import { backendId } from '@flotilla/shared/yaml';
+import type { HostPlacement, ListenerRef, Placement } from './placement.ts';
+import type { Resources } from './resources.ts';
+
+export function expandApp(app: App, placement: Placement, options: ExpandOptions = {}): Resources {
+  const main = mainPoolOf(app, options.poolName ?? app.app);
+  const rules = rulesOf(app, options);
+  const sites = placement.hosts.map((place) => ({ ...place, routes: routesFor(place.host, rules) }));
+  const listeners = new Map<string, Listener>();
+  const add = (ref: ListenerRef, routes: readonly Route[], certificates: readonly string[] = []): void => {
+    const part = listeners.get(ref.name) ?? { ...ref, ...(ref.name === placement.ownListener && app.listener) };
+    const presented = [...new Set([...(part.tls?.certificates ?? []), ...certificates])];
+    const tls = presented.length === 0 ? {} : { tls: { ...part.tls, certificates: presented } };
+    listeners.set(ref.name, { ...part, ...tls, routes: [...(part.routes ?? []), ...routes] });
+  };
+  for (const site of sites) {
+    const { http, https, routes } = site;
+    if (http !== null)
+      add(http, https === null || site.isRedirectDeferred ? routes : [redirectOf(site, https, options)]);
+    if (https !== null) add(https, routes, site.certificates);
+  }
+  return {
+    hosts: app.hosts,
+    listeners: [...listeners.values()],
+    ownListener: placement.ownListener,
+    pools: [...(main === null ? [] : [main]), ...(app.pools ?? [])].map((pool) => withSiteDefaults(pool, sites)),
+    certificates: [...(app.certificates ?? []), ...placement.ordered],
+  };
+}
+
+/** Whether the backend's ID is the one that it gets if a file gives only its address. */
+export const hasDerivedId = ({ id, address }: { readonly id: string; readonly address: string }): boolean =>
+  id === backendId(address);
+
+const routesFor = (host: string, rules: readonly Route[]): Route[] =>
+  rulesFor(host, rules).map((route) => ({ ...route, match: { ...route.match, host } }));
+
+type Site = HostPlacement & { readonly routes: readonly Route[] };
+
+/** The redirect has no filters, because it gives access to nothing, and a login would ask for the password without TLS. */
+function redirectOf({ host, routes }: Site, https: ListenerRef, { redirectPort = https.port }: ExpandOptions): Route {
+  const name = routes.at(-1)?.name;
+  const redirect = { scheme: 'https', ...(redirectPort !== DEFAULT_PORTS.https && { port: redirectPort }) };
+  return { ...(name !== undefined && { name }), match: { host }, redirect };
+}

@@ -1,0 +1,42 @@
+/** Validates apps without a cluster, for `flotilla validate`. */
+import { type ErrorDetail, FlotillaError } from '@flotilla/shared';
+import type { App } from '@flotilla/shared/apps';
+import { checkDocument, type DocumentCheck } from '../../configuration/index.ts';
+import { OfflineCluster, refusal } from './offline-cluster.ts';
+
+/** Like the body of `POST /v1/apps`, without short forms. */
+export interface AppFiles {
+  readonly apps: readonly App[];
+  readonly config?: object;
+}
+
+export async function checkAppsOffline({ apps, config = {} }: AppFiles): Promise<DocumentCheck> {
+  const cluster = new OfflineCluster(config);
+  for (const [at, app] of apps.entries()) cluster.add(app, `apps[${at}]`);
+  const { warnings, notChecked } = await checkAssuming(cluster);
+  const general = {
+    path: 'apps[0].hosts',
+    message: 'whether hosts and names are free, and every node can open the ports',
+  };
+  return {
+    warnings: cluster.inFiles(warnings),
+    notChecked: [general, ...cluster.assumptions, ...cluster.inFiles(notChecked.filter(isAboutKey))],
+  };
+}
+
+/** The other entries concern the ports and the feature level of the cluster. */
+const isAboutKey = ({ path }: ErrorDetail): boolean => /^(certificates|secrets)\[\d+\]\.(keyPem|value)$/.test(path);
+
+/** Assumes that the cluster has what the apps refer to, so that the remaining checks can run. */
+async function checkAssuming(cluster: OfflineCluster): Promise<DocumentCheck> {
+  for (;;) {
+    try {
+      return await checkDocument(cluster.document);
+    } catch (error) {
+      if (!(error instanceof FlotillaError) || error.code !== 'INVALID_CONFIG') throw error;
+      if (cluster.assumeMissing(error.details)) continue;
+      const errors = cluster.inFiles(error.details);
+      throw errors.length === 0 ? error : refusal(errors);
+    }
+  }
+}
