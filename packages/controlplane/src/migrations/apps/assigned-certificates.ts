@@ -3,9 +3,8 @@
  * gets any certificate of its listener that has its name. Afterwards that holds only for those that the cluster offers.
  */
 import { LEVEL_OF, type StoredListener } from '@flotilla/shared';
-import { type App, siteOf } from '@flotilla/shared/apps';
+import { type App, type Document, siteOf } from '@flotilla/shared/apps';
 import { DEFAULT_ACME_DIRECTORY } from '@flotilla/shared/schema';
-import type { Resources } from '../../features/apps/expansion/resources.ts';
 import { currentVersion, keyOf, liveApps, namesIn } from '../../features/apps/state/rows.ts';
 import type { AppRow } from '../../features/apps/state/tables.ts';
 import { readSettings, rowsOf } from '../../features/configuration/state/index.ts';
@@ -171,7 +170,7 @@ function keptCertificates(
 function hasOtherCa({ state, files }: Upgrade, row: AppRow): boolean {
   const file = files.get(row.name);
   const wanted = file?.acme?.directory ?? readSettings(state).acme?.directory ?? DEFAULT_ACME_DIRECTORY;
-  const { certificates } = parsed<Pick<Resources, 'certificates'>>(currentVersion(row).expansion, { certificates: [] });
+  const { certificates } = parsed<Pick<Document, 'certificates'>>(currentVersion(row).expansion, { certificates: [] });
   return certificates
     .filter(({ name, acme }) => acme && !file?.certificates?.some((item) => item.name === name))
     .some(({ acme }) => (acme?.directory ?? DEFAULT_ACME_DIRECTORY) !== wanted);
