@@ -34,13 +34,10 @@ it('fails commands that break an existing route, and only warns of a new site or
   const apply = ['apply', '--yes', file];
   const expose = ['expose', '127.0.0.1', '--to', `127.0.0.1:${port}`, '--http-port', `${WEB_PORT}`];
 
-  expect(await check(expose, [0, 0, 200])).toMatchObject({ serving: true });
   await check(['weight', 'shop/b1', '0'], [0, 1, 503]);
-  expect(await check(expose, [0, 1, 503])).toMatchObject({ serving: false });
   await check(['weight', 'shop/b1', '100'], [0, 0, 200]);
   await check(['route', 'web/new.test', '{match: {host: new.test}, pool: empty}'], [0, 1, 200]);
   await check(['route', 'web/127.0.0.1', '{match: {host: 127.0.0.1}, pool: empty}'], [1, 1, 503]);
-  expect((await flotilla(['delete', 'app', 'shop', '--yes', '--server', api])).code).toBe(0);
   await check(apply, [0, 0, 200], documentOf(port));
   await check(apply, [1, 1, 503], documentOf(closed));
   const repeated = await check(apply, [1, 1, 503], documentOf(closed));
@@ -48,4 +45,7 @@ it('fails commands that break an existing route, and only warns of a new site or
   await check(apply, [1, 1, 503], documentOf(port, { expectStatus: [204] }));
   await check(apply, [0, 1, 503], documentOf(port, { expectStatus: [204], timeoutMs: 1_500 }));
   await check(['delete', 'backends', 'shop/b1'], [0, 1, 503]);
+  expect(await check([...expose, '--health-path', '/health'], [0, 0, 200])).toMatchObject({ serving: true });
+  await check(['weight', `shop/127.0.0.1:${port}`, '0'], [0, 1, 503]);
+  expect(await check(expose, [0, 1, 503])).toMatchObject({ serving: false });
 });

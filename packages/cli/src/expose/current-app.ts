@@ -8,6 +8,7 @@ import {
   isConditional,
   isForHost,
   isPoolShared,
+  leadingRefusals,
   type Listener,
   namesOf,
   type Pool,
@@ -107,7 +108,7 @@ function withOwnPool(document: Document, host: string, name: string): Document {
   const listenersFor = (scheme: string) => document.listeners.filter(({ protocol }) => protocol === scheme);
   const views = ['https', 'http'].flatMap(listenersFor).map((listener) => viewOf(listener, host));
   const named = views.filter(({ listener }) => routesOf(listener, host).length > 0);
-  const view = [...named, ...views].find(({ main }) => main?.pool);
+  const view = named.find(({ main }) => main?.redirect?.scheme !== 'https') ?? views.find(({ main }) => main?.pool);
   const pool = document.pools.find((item) => item.name === view?.main?.pool);
   if (view === undefined || pool === undefined || !isPoolShared(document, pool.name, host)) return document;
   // Routes, splits and filters call the field `pool` or `forPool`.
@@ -116,11 +117,13 @@ function withOwnPool(document: Document, host: string, name: string): Document {
       ['pool', 'forPool'].includes(field) && value === pool.name ? name : value,
     );
   const lastOwnAt = view.routes.findLastIndex((route) => isForHost(route, host));
-  const routes = view.routes.map((route, at) => {
+  const inherited = view.routes.slice(lastOwnAt === -1 ? leadingRefusals(view).length : lastOwnAt);
+  // The routes of other hosts stay, so that their pools still count as shared.
+  const routes = view.listener.routes.flatMap((route) => {
     if (isForHost(route, host)) return withCopy(route);
-    if (at < lastOwnAt || (route !== view.main && !route.pool)) return route;
+    if (!inherited.includes(route)) return route;
     const { name: _name, ...unnamed } = withCopy(route);
-    return { ...unnamed, match: { ...route.match, host } };
+    return [{ ...unnamed, match: { ...route.match, host } }, route];
   });
   const listeners = withItem(document.listeners, { ...view.listener, routes });
   return { ...document, listeners, pools: [...document.pools, { ...pool, name }] };

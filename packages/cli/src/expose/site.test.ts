@@ -74,6 +74,13 @@ describe('the app of expose', () => {
     expect(expose(general, ':1').routes).toBeUndefined();
   });
 
+  it('only refers to a further pool that another site uses too', () => {
+    const chat = (host: string) => ({ match: { host, pathPrefix: '/ws' }, pool: 'chat' });
+    const listeners = [web([chat('a.test'), OWN, chat('b.test'), { pool: 'old' }])];
+    const app = expose(stored({ listeners, pools: [OLD, { ...OLD, name: 'chat' }] }), ':1');
+    expect([app.routes, app.pools]).toEqual([[{ match: { pathPrefix: '/ws' }, pool: 'chat' }], undefined]);
+  });
+
   it('lets a health check that names its site follow a move to HTTPS, and keeps one that was written by hand', () => {
     const healthAfter = (health: object) =>
       expose(stored({ listeners: [web([OWN])], pools: [{ ...OLD, health }] }), ADDRESS).health;
