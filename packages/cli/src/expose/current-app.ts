@@ -98,7 +98,9 @@ function withPendingRedirect(document: Document, host: string): Document {
   const isPending = (listener: Listener): boolean =>
     listener.protocol === 'http' && isSame(routesOf(listener, host), routesOf(secure, host));
   const listeners = document.listeners.map((listener) =>
-    isPending(listener) ? { ...listener, routes: [redirect] } : listener,
+    isPending(listener)
+      ? { ...listener, routes: [redirect, ...listener.routes.filter((route) => !isForHost(route, host))] }
+      : listener,
   );
   return { ...document, listeners };
 }
