@@ -78,16 +78,27 @@ function withoutMaintenance(route: Route): Route {
 
 /** Returns an app whose `backends` get the remaining requests. `freePoolName` is for a pool that the site lacks so far. */
 function describe(current: Document, host: string, freePoolName: string): App {
+  const refuse = (reason: string) =>
+    refusal(`${host} cannot become an app, because ${reason}`, `change the site ${host}`);
+  const hiding = current.listeners.filter(servesHttp).find((listener) => hidesSite(listener, host));
+  if (hiding !== undefined) throw refuse(`a route for many hosts hides its routes on listener ${hiding.name}`);
   const document = withPendingRedirect(current, host);
   const running = describeSite(document, host);
   const site = running.ok ? describeSite(withOwnPool(document, host, freePoolName), host) : running;
-  if (!site.ok) throw refusal(`${host} cannot become an app, because ${site.reason}`, `change the site ${host}`);
+  if (!site.ok) throw refuse(site.reason);
   const { app } = site;
   if (app.backends !== undefined || app.discover) return withoutDerivedValues(app);
   const { routes = [] } = app;
   const main = remainderOf(routes.find((route) => !isConditional(route)));
   const { name: _name, ...settings } = newPool(app.app);
   return { ...app, ...settings, routes: [...routes.filter(isConditional), main] };
+}
+
+/** The routes of an app take the place of the site's, so they would be hidden too. */
+function hidesSite(listener: Listener, host: string): boolean {
+  const { main } = viewOf(listener, host);
+  if (main === undefined || isForHost(main, host)) return false;
+  return listener.routes.slice(listener.routes.indexOf(main)).some((route) => isForHost(route, host));
 }
 
 /** Until a site has its certificate, HTTP has the same routes as HTTPS. An app gets the redirect there later. */

@@ -5,6 +5,7 @@
 import { accessFilters, coversHost, isProtected, isSame, refusesAll, requestSet } from '@flotilla/shared';
 import {
   type Document,
+  hostOf,
   isConditional,
   isForHost,
   leadingRefusals,
@@ -31,11 +32,13 @@ export interface Destination {
 export function findLostRule(document: Document, destination: Destination, backends: Backends): string | null {
   const { host } = destination;
   const target = listenerAt(document, destination);
-  if (target !== undefined && mainRouteOf(target, host)?.pool) return null;
   // A pool that finds its backends through DNS may have any of them.
   const isApplication = (pool: string): boolean =>
     sharesBackend(document, pool, backends) || document.pools.some(({ name, discover }) => name === pool && discover);
   const reachesApplication = (route: Route): boolean => poolsOf(route).some(isApplication);
+  // A site that stays on its listener keeps its rules, so only other backends can lose one.
+  if (target !== undefined && mainRouteOf(target, host)?.pool)
+    return lostCondition(viewOf(target, host), reachesApplication) ?? lostAddressRule(document, backends);
   const isOwn = (route: Route): boolean => isForHost(route, host) && poolsOf(route).length > 0;
   for (const listener of document.listeners.filter(servesHttp)) {
     const view = viewOf(listener, host);
@@ -43,7 +46,20 @@ export function findLostRule(document: Document, destination: Destination, backe
     const rule = lostListenerRule(view, target) ?? lostRoute(view, target) ?? lostCondition(view, reachesApplication);
     if (rule !== null) return rule;
   }
-  return lostDenyList(document, target, backends);
+  return lostAddressRule(document, backends) ?? lostDenyList(document, target, backends);
+}
+
+/** Finds the route with which another name admits only some clients to a backend that no whole site uses. */
+function lostAddressRule(document: Document, backends: Backends): string | null {
+  const reaching = document.listeners.filter(servesHttp).flatMap((listener) =>
+    listener.routes
+      .filter((route) => poolsOf(route).some((pool) => sharesBackend(document, pool, backends)))
+      .filter((route) => viewOf(listener, hostOf(route)).routes.includes(route))
+      .map((route) => ({ listener, route })),
+  );
+  const lost = reaching.find(({ route }) => testsAddress(route));
+  if (lost === undefined || reaching.some(({ route }) => !isConditional(route))) return null;
+  return `the conditions of ${positionOf(lost.route, lost.listener)}`;
 }
 
 /** The cluster does not count a list of blocked clients as a protection under another name. */
@@ -103,8 +119,11 @@ function routesAhead(view: SiteView): readonly Route[] {
 /** If only some requests reach the application, the lack of a route keeps the others out. */
 function lostCondition(view: SiteView, reachesApplication: (route: Route) => boolean): string | null {
   const { listener, host, routes, main } = view;
-  if (main?.pool && (isForHost(main, host) || reachesApplication(main))) return null;
-  const partial = routes.find((route) => reachesApplication(route) || (route.pool && testsAddress(route)));
+  if (main !== undefined && reachesApplication(main)) return null;
+  const partial =
+    main?.pool && isForHost(main, host)
+      ? routes.find((route) => reachesApplication(route) && testsAddress(route))
+      : routes.find((route) => reachesApplication(route) || (route.pool && testsAddress(route)));
   return partial === undefined ? null : `the conditions of ${positionOf(partial, listener)}`;
 }
 

@@ -177,6 +177,12 @@ describe('the access rules that expose would lose', () => {
       443,
       'the deny list of listener web',
     ],
+    [
+      'the only route of another name',
+      [web([{ ...OWN, match: { host: 'b.test', clientIp: OFFICE } }])],
+      80,
+      'the conditions of routes[0] of listener web',
+    ],
     ['a listener that does not serve it', [web([], { allow: OFFICE })], 443, null],
     ['a route for all hosts', [web([admin, { pool: 'old' }])], 80, 'the access rule in routes[0] of listener web'],
     ['a refusal that stays in front', [web([git, { pool: 'old' }])], 80, null],
