@@ -99,15 +99,16 @@ function offeringListener(app: App, cluster: Cluster): Pick<Listener, 'tls'> | u
 
 /**
  * Whether HTTP may serve a host that has no certificate yet. A redirect is never taken back. A new host with an access
- * rule waits too, because passwords would be sent without TLS, and the rules of its HTTPS listener would not apply.
+ * rule waits too, because passwords would be sent without TLS, and the rules of one listener would not apply on the other.
  */
 function mayServePlainly(app: App, host: string, { plain, secure }: Record<'plain' | 'secure', Listener | undefined>) {
   const own = plain?.routes.find((route) => isForHost(route, host) && !isConditional(route));
   const main = own ?? (plain && viewOf(plain, host).main);
   if (main?.redirect?.scheme === 'https') return false;
   if (own !== undefined) return true;
-  const hasFilters = [app, ...(app.routes ?? []), secure ?? {}].some((item) => accessFilters(item).length > 0);
-  const restricts = Boolean(secure?.allow?.length || secure?.deny?.length || secure?.tls?.clientCa);
+  const listeners = [plain ?? [], secure ?? []].flat();
+  const hasFilters = [app, ...(app.routes ?? []), ...listeners].some((item) => accessFilters(item).length > 0);
+  const restricts = listeners.some(({ allow, deny, tls }) => allow?.length || deny?.length || tls?.clientCa);
   return !app.listener && !hasFilters && !restricts;
 }
 

@@ -64,6 +64,13 @@ describe('the redirect', () => {
     expect(log.describe('shop').edits).toHaveLength(pool === 'shop' ? 0 : 1);
   });
 
+  it('is there from the start if only the HTTP listener has a rule, which HTTPS would seem to bypass', () => {
+    const filters = [{ type: 'deny', when: { methods: ['TRACE'] } }];
+    log.applyCluster({ ...SETTINGS, listeners: [{ name: 'http', port: 80, protocol: 'http', filters }] });
+    log.apply(shop());
+    expect(redirects()).toBe(true);
+  });
+
   it('is there from the start if a rule protects the host', () => {
     log.apply(shop({ filters: [{ type: 'deny', when: { pathPrefix: '/admin' } }] }));
     expect(redirects()).toBe(true);
