@@ -25,7 +25,7 @@ const POD_WORKERS = 2;
 
 /** Groups of tiers, in the order in which they run. The tiers of a group share their workers. */
 const [UNIT_GROUP, PROCESS_GROUP, EXCLUSIVE_GROUP, CONTAINER_GROUP, FIRST_START_GROUP, POD_GROUP] = [0, 1, 2, 3, 4, 5];
-const SITE_GROUP = 6;
+const [SITE_GROUP, MODEL_GROUP] = [6, 7];
 
 const UNIT_TIMEOUT_MS = 120_000;
 const PROCESS_TIMEOUT_MS = 300_000;
@@ -40,6 +40,7 @@ const PACKAGING_FOLDER = 'test/packaging/**/*.test.ts';
 const COMPOSE_MANUAL = 'test/manual/compose.test.ts';
 const FIRST_START = 'test/containers/first-start.test.ts';
 const SITE_FOLDER = 'test/site/**/*.test.ts';
+const MODEL_FOLDER = 'test/model/**/*.test.ts';
 const POD_FOLDER = 'test/pods/**/*.test.ts';
 
 /** Tests that would belong to `integration`, but take too long for a plain `.ci/run`. */
@@ -74,6 +75,7 @@ const OTHER_TIERS = [
   COMPOSE_MANUAL,
   POD_FOLDER,
   SITE_FOLDER,
+  MODEL_FOLDER,
   ...SLOW_FILES,
   '**/node_modules/**',
 ];
@@ -168,6 +170,8 @@ export default defineConfig({
         testTimeout: POD_TIMEOUT_MS,
         hookTimeout: POD_TIMEOUT_MS,
       }),
+      // CI gives these simulations only the CPU time that other tiers leave, so they may take several times as long.
+      project('model', MODEL_GROUP, { include: [MODEL_FOLDER], maxWorkers: 1, testTimeout: RELEASE_TIMEOUT_MS }),
       project('site', SITE_GROUP, { include: [SITE_FOLDER] }),
     ],
   },

@@ -37,6 +37,7 @@ const STEPS = [
   { name: 'quick', projects: 'unit', environment: { FLOTILLA_TEST_QUICK: '1' } },
   { name: 'unit', optIn: true },
   { name: 'site', optIn: true },
+  { name: 'model', optIn: true },
   { name: 'integration', group: 'processes', optIn: true, startsNodes: true },
   { name: 'slow', group: 'processes', optIn: true, startsNodes: true, projects: 'slow*' },
   { name: 'io', group: 'processes', optIn: true, projects: 'io-*' },
