@@ -23,12 +23,15 @@ function edited(site: Site, edit: string): Spec {
 
 export async function create(site: Site): Promise<void> {
   const { company, name, spec, unsoundMs } = site;
-  if (site.token === null && spec.owner !== 'admin') await giveToken(site, [name, `${name}-docs`]);
+  const needsToken = site.token === null && spec.owner !== 'admin';
+  // Only an admin can open a server that another team's app protects with a login.
+  if (needsToken && !site.isGuest) await giveToken(site, [name, `${name}-docs`]);
   await Promise.all([...site.servers, site.loginServer].map((server) => server.start()));
   // Until `apply` has returned, the app may lack its certificate or a checked backend.
   site.allow({ isDeleted: false, isClosed: false, isSound: false, serial: await site.issue() });
   site.crowd = 'nobody';
   await site.runPipeline();
+  if (needsToken && site.isGuest) await giveToken(site, [name, `${name}-docs`]);
   await site.confirm('truthful', company.isDisturbed ? RECOVERY_MS : SPREAD_MS);
   Object.assign(site, { crowd: 'everybody', unsoundMs });
   if (site.guest?.intent.isDeleted === true) await create(site.guest);

@@ -233,6 +233,11 @@ export class Site implements Person {
 
   // ---- commands ----
 
+  /** Whether this app runs on the servers of another team's app. */
+  get isGuest(): boolean {
+    return this.#options.host !== undefined;
+  }
+
   note(text: string): void {
     this.log.push(`${stamp()} # ${text}`);
   }
@@ -254,7 +259,7 @@ export class Site implements Person {
       nextServers: this.nextServers.map(({ address }) => address),
       stagingDirectory: this.company.services.acme.staging.directory,
       isPlain: this.#options.isPlain === true,
-      isPublic: this.#options.host !== undefined && this.company.hasPublicApps,
+      isPublic: this.isGuest && this.company.hasPublicApps,
     });
   }
 
