@@ -2,6 +2,8 @@
  * The schema of an app, and the functions for hosts and routes that the command and the state machine share. The rules that
  * turn an app into resources are in the control plane, in `features/apps`.
  */
+// The state machine must not import `runtime`, which exports this pure function too.
+export { certificateFacts } from '../certificate-facts.ts';
 export * from './certificate-names.ts';
 export * from './client-ports.ts';
 export * from './cluster-part.ts';

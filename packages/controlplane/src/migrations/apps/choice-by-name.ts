@@ -1,6 +1,6 @@
 /** The rule by which a listener selects certificates below the level `assignedCertificates`. */
 import type { StoredListener } from '@flotilla/shared';
-import { certificateFacts } from '@flotilla/shared/runtime';
+import { certificateFacts } from '@flotilla/shared/apps';
 import { acmeDomains } from '@flotilla/shared/schema';
 import { servedCertificate } from '../../features/configuration/state/index.ts';
 import type { ReadonlyState } from '../../state/state.ts';

@@ -10,10 +10,10 @@ export interface AppFiles {
   readonly config?: object;
 }
 
-export async function checkAppsOffline({ apps, config = {} }: AppFiles): Promise<DocumentCheck> {
+export function checkAppsOffline({ apps, config = {} }: AppFiles): DocumentCheck {
   const cluster = new OfflineCluster(config);
   for (const [at, app] of apps.entries()) cluster.add(app, `apps[${at}]`);
-  const { warnings, notChecked } = await checkAssuming(cluster);
+  const { warnings, notChecked } = checkAssuming(cluster);
   const general = {
     path: 'apps[0].hosts',
     message: 'whether hosts and names are free, and every node can open the ports',
@@ -28,10 +28,10 @@ export async function checkAppsOffline({ apps, config = {} }: AppFiles): Promise
 const isAboutKey = ({ path }: ErrorDetail): boolean => /^(certificates|secrets)\[\d+\]\.(keyPem|value)$/.test(path);
 
 /** Assumes that the cluster has what the apps refer to, so that the remaining checks can run. */
-async function checkAssuming(cluster: OfflineCluster): Promise<DocumentCheck> {
+function checkAssuming(cluster: OfflineCluster): DocumentCheck {
   for (;;) {
     try {
-      return await checkDocument(cluster.document);
+      return checkDocument(cluster.document);
     } catch (error) {
       if (!(error instanceof FlotillaError) || error.code !== 'INVALID_CONFIG') throw error;
       if (cluster.assumeMissing(error.details)) continue;

@@ -59,12 +59,7 @@ export function findLeftovers(
   const candidates = new Map(
     targets.flatMap((target) => target.leftovers.filter((key) => !owned.has(key)).map((key) => [key, target] as const)),
   );
-  const left = targets.flatMap((target) =>
-    hostsOfTarget(target)
-      .flatMap((host) => live.get(host) ?? [])
-      .map(({ listener }) => listener.name)
-      .filter((name) => !target.origins.some(({ listener }) => listener.name === name)),
-  );
+  const left = leftListeners(live, targets);
   const [interim, warnings] = [new Map<Target, string[]>(), [] as ErrorDetail[]];
   if (candidates.size + left.length === 0 && delta.assignments === undefined)
     return { removals: { removed: delta.removed }, interim, warnings };
@@ -144,11 +139,8 @@ export function findLeftovers(
   for (const { name, protocol } of idle)
     if (protocol === 'http' && /^http(-\d+)?$/.test(name) && !isOfTeam && !hasOrders())
       gone.add(keyOf('listener', name));
-  const { assignments, deleted } = dropUnassigned({ before: state, after, uses }, delta.assignments, {
-    gone,
-    owned,
-    candidates: new Set(candidates.keys()),
-  });
+  const keys = { gone, owned, candidates: new Set(candidates.keys()) };
+  const { assignments, deleted } = dropUnassigned({ before: state, after, uses }, delta.assignments, keys);
   const { unlisted, certificates = [] } = Object.groupBy(namesIn(gone, 'certificate'), (name) =>
     isUpload(state, candidates.get(keyOf('certificate', name))?.previous, name) ? 'unlisted' : 'certificates',
   );
@@ -163,6 +155,15 @@ export function findLeftovers(
     warnings,
   };
 }
+
+/** Returns the listeners on which the apps have routes before the change, but not after it. */
+const leftListeners = (live: LiveRoutes, targets: readonly Target[]): string[] =>
+  targets.flatMap((target) =>
+    hostsOfTarget(target)
+      .flatMap((host) => live.get(host) ?? [])
+      .map(({ listener }) => listener.name)
+      .filter((name) => !target.origins.some(({ listener }) => listener.name === name)),
+  );
 
 /** A certificate that a file has only referred to stays stored, because a rollback needs it. */
 function isUpload(state: ReadonlyState, row: AppRow | undefined, name: string): boolean {
