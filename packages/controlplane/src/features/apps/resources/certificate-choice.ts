@@ -36,7 +36,7 @@ export const isReserved = ({ tls }: StoredListener, name: string): boolean =>
 export const assignedOn = ({ tls }: StoredListener, host: string): readonly string[] =>
   (tls?.assigned !== undefined && Object.hasOwn(tls.assigned, host) ? tls.assigned[host] : undefined) ?? [];
 
-export function coversHost(row: StoredCertificate | undefined, host: string): boolean {
+function coversHost(row: StoredCertificate | undefined, host: string): boolean {
   const names = serverNames(row);
   return names.includes(host) || names.includes(wildcardOf(host));
 }
