@@ -123,7 +123,7 @@ function playHistory(log: AppLog, random: Choices, steps: string[]): void {
 const textOf = (step: unknown): string =>
   JSON.stringify(step, (key, value: unknown) => (key.endsWith('Pem') ? undefined : value));
 
-it.for(seeds({ few: 12, many: 1_000 }))(
+it.for(seeds({ few: 12, many: 1_000, kept: [255_317_913, 836_628_794] }))(
   'serves what a new cluster with the same files serves, with seed %i',
   (seed) => {
     const random = new Choices(seed);

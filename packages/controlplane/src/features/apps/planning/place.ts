@@ -6,6 +6,7 @@ import {
   type Certificate,
   DEFAULT_PORTS,
   freeName,
+  isPublicName,
   type Listener,
   namesOf,
   siteOf,
@@ -245,6 +246,9 @@ function certificateRules(
   const isAvailable = (item: Certificate): boolean => {
     const host = orderedHost(item);
     if (host === undefined || !mayShare(item)) return false;
+    // A private name gets no order by itself, so it loses the one that its file no longer asks for.
+    const wasAskedFor = Boolean(before?.acme) || listedBefore.includes(item.name);
+    if (wasAskedFor && !app.acme && !isPublicName(host)) return false;
     const owner = state.appClaims.get(keyOf('certificate', item.name));
     if (owner !== undefined) return batch.outsideOwner(keyOf('certificate', item.name)) === undefined;
     const isTakenOver = routes.has(host) && !state.appClaims.has(keyOf('host', host));
