@@ -33,6 +33,8 @@ const SAMPLES = {
   'listener.protocol': ['http', 'https'],
   'listener.tls.certificates': [['user']],
   'listener.tls.certificateByName': [{ 'a.test': 'site' }],
+  'listener.tls.assigned': [{ 'a.test': ['site'] }],
+  'listener.tls.reserved': [{ site: 'apps' }],
   'listener.tls.clientCa': [null, 'other'],
   'listener.proxyProtocol.accept': [false],
   'listener.proxyProtocol.trusted': [LOCAL],

@@ -37,13 +37,22 @@ function certificateOf({ certificates }: RoutingSnapshot, { tls }: ListenerSpec,
 /** Returns the answers for each host on each port on which it has routes, by keys such as `shop.test 443 /admin`. */
 function readAnswers(log: AppLog): Map<string, Answer> {
   const snapshot = compileRouting(log.state);
+  // A filter that responds would hide the action and the backends of its route.
+  const unfiltered: RoutingSnapshot = {
+    ...snapshot,
+    listeners: snapshot.listeners.map((listener) => ({
+      ...listener,
+      routes: listener.routes.map((route) => ({ ...route, filters: [] })),
+    })),
+  };
   const answers = new Map<string, Answer>();
   for (const listener of snapshot.listeners)
     for (const site of ALL_HOSTS.filter((host) => listener.routes.some(({ match }) => match.host === host)))
       for (const path of PATHS) {
         const host = site.replace('*', 'any');
         const request = { listener: listener.name, host, path, method: 'GET', clientIp: '10.9.9.9', headers: [] };
-        const { action, pools, filters, refusal } = explain(snapshot, request)!;
+        const { filters } = explain(snapshot, request)!;
+        const { action, pools, refusal } = explain(unfiltered, request)!;
         const backends = snapshot.pools
           .filter(({ name }) => pools.some(({ pool }) => pool === name))
           .flatMap((pool) => pool.backends);
