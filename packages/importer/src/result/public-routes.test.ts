@@ -15,3 +15,15 @@ it('declares only the routes that serve a backend without the rule of another ho
   expect(draft.listeners[0]!.routes!.map((route) => route.public)).toEqual([undefined, true, undefined]);
   expect(draft.comments.get(routes[1]!)).toEqual([expect.stringContaining('http://admin.test/')]);
 });
+
+it('declares more routes than a cluster compares in one write', () => {
+  const draft = new Draft();
+  const routes = Array.from({ length: 1_200 }, (_, at) => ({
+    match: { host: `s${at}.test` },
+    pool: 'shop',
+    filters: [{ type: 'deny' as const, when: { pathPrefix: `/private-${at}` } }],
+  }));
+  draft.listeners.push({ name: 'web', port: 80, protocol: 'http', routes });
+  declarePublicRoutes(draft);
+  expect(draft.listeners[0]!.routes!.filter((route) => !route.public)).toEqual([]);
+});

@@ -52,9 +52,15 @@ export const hasSameSocket = (a: ServingListener, b: ServingListener): boolean =
 
 export class BackendAnalysis {
   readonly entrances = new Entrances();
+  readonly #stepsMaxCount: number;
+
+  /** `effort` multiplies the limit for the work of the analysis. */
+  constructor(effort = 1) {
+    this.#stepsMaxCount = effort * STEPS_MAX_COUNT;
+  }
 
   get isExhausted(): boolean {
-    return this.entrances.stepsCount > STEPS_MAX_COUNT;
+    return this.entrances.stepsCount > this.#stepsMaxCount;
   }
 
   /** Yields what a change opens. `changedPools` must include every pool whose backends may differ. */

@@ -15,7 +15,7 @@ import {
   poolsByBackend,
   reachesSamePort,
 } from './backend-findings.ts';
-import { type Arrival, type Entrance, hasRules, poolsOf, ruleOf } from './entrances.ts';
+import { type Arrival, type Entrance, type Entrances, hasRules, poolsOf, ruleOf } from './entrances.ts';
 import { ANY_REQUEST, type ExampleRequest } from './example-requests.ts';
 
 /** Monitors and certificate authorities cannot log in, so a route for only one of these paths is meant to be open. */
@@ -29,6 +29,8 @@ export interface OpenedPathOptions {
   readonly changedPools?: Iterable<string>;
   /** Whether `public` on another route may lift the rules of this one. By default, it may lift all. */
   readonly mayLift?: (closed: Entrance) => boolean;
+  /** Multiplies the limit for the work of the search. The default, 1, suits a node, which must not block for long. */
+  readonly effort?: number;
 }
 
 /**
@@ -42,8 +44,8 @@ export function* openedPaths(before: AccessView, after: AccessView, options: Ope
 }
 
 class Search {
-  readonly #analysis = new BackendAnalysis();
-  readonly #entrances = this.#analysis.entrances;
+  readonly #analysis: BackendAnalysis;
+  readonly #entrances: Entrances;
   readonly #before: AccessView;
   readonly #after: AccessView;
   readonly #options: OpenedPathOptions;
@@ -55,6 +57,8 @@ class Search {
   readonly #harmless = new Set<string>();
 
   constructor(before: AccessView, after: AccessView, options: OpenedPathOptions) {
+    this.#analysis = new BackendAnalysis(options.effort);
+    this.#entrances = this.#analysis.entrances;
     this.#before = before;
     this.#after = after;
     this.#options = options;
