@@ -49,7 +49,10 @@ export function findLostRule(document: Document, destination: Destination, backe
   return lostAddressRule(document, backends) ?? lostDenyList(document, target, backends);
 }
 
-/** Finds the route with which another name admits only some clients to a backend that no whole site uses. */
+/**
+ * Finds the route with which another name admits only some clients to a backend that no whole site uses. Unlike the
+ * cluster, this also counts a route that excludes addresses with `not`.
+ */
 function lostAddressRule(document: Document, backends: Backends): string | null {
   const reaching = document.listeners.filter(servesHttp).flatMap((listener) =>
     listener.routes

@@ -102,6 +102,24 @@ it('does not let routes that move together open the backend of a third site with
   expect(Array.from(openings, ({ closed: arrival }) => urlOf(arrival))).toEqual(['http://blog.test/admin']);
 });
 
+it('protects the backend of a route for some addresses if other clients get a route for all hosts', () => {
+  const office = narrowed(shop, { clientIp: OFFICE });
+  const rest: Route = { pool: 'blog' };
+  expect(urlsOf(viewOf([web([office, rest])]), viewOf([web([office, www, rest])]))).toEqual(['http://www.test/']);
+  expect(urlsOf(viewOf([web([office, shop, rest])]), viewOf([web([office, shop, www, rest])]))).toEqual([]);
+  const together = [office, www].map((route) => ({ ...route, pool: 'next' }));
+  expect(urlsOf(viewOf([web([office, www, rest])]), viewOf([web([...together, rest])], { next: 'c' }))).toEqual([]);
+});
+
+it('lets one name after the other switch to the pool that its testers use', () => {
+  const site = (host: string, pool: string): Route[] => [
+    { match: { host, clientIp: OFFICE, header: { 'X-Pool': 'next' } }, pool: 'blog' },
+    { match: { host }, pool },
+  ];
+  const withPool = (pool: string) => viewOf([web([...site('shop.test', pool), ...site('www.test', 'shop')])]);
+  expect(urlsOf(withPool('shop'), withPool('blog'))).toEqual([]);
+});
+
 it('does not warn about a public route', () => {
   expect(changeWarnings(viewOf([web([locked])]), viewOf([web([locked, { ...www, public: true }])]))).toEqual([]);
 });

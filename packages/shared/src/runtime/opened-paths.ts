@@ -214,10 +214,12 @@ class Search {
   /** Returns the names of the pools to which the URL of a request led before, and the addresses of their backends. */
   #previousTargets(arrival: Arrival, forwarded: ExampleRequest): Set<string> {
     const { listener, set } = arrival.entrance;
+    // If the request needs a client address, the route that gets the other clients is not one of its targets.
+    const fromClient = { ...forwarded, clientIp: arrival.request.clientIp };
     const pools = this.#before.listeners
       .filter((old) => hasSameSocket(old, listener))
       .flatMap((old) => this.#entrances.overlapping(old, set))
-      .filter((old) => this.#servedUrl(old, arrival, forwarded))
+      .filter((old) => this.#servedUrl(old, arrival, fromClient))
       .flatMap(({ route }) => poolsOf(route));
     return new Set(pools.flatMap((pool) => [pool, ...this.#before.backendsOf(pool)]));
   }
