@@ -114,7 +114,8 @@ interface Request {
  */
 async function previewApp(client: ApiClient, { document, apps }: Current, request: Request, options: SiteOptions) {
   const { app: plain, config, query } = request;
-  // With a named port, the cluster leaves it to `refuseUnpublished` to explain an unpublished one.
+  // The cluster refuses a default HTTPS port that its container does not publish, but accepts a port that the app names. The dry run
+  // names it, so that `refuseUnpublished` can report the problem with the options of `expose`.
   const dryRun = (app: App): Promise<AppDryRunResponse> => {
     const withPort = app.plainHttp === true ? app : { httpsPort: DEFAULT_PORTS.https, ...app };
     return dryRunApps(client, { apps: [withPort], config }, query);

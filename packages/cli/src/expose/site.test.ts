@@ -65,6 +65,15 @@ describe('the app of expose', () => {
     expect(app.backends).toEqual([staying, { id: '10-0-0-3-80', address: '10.0.0.3:80' }]);
   });
 
+  it('keeps --public only while --to names no other backend', () => {
+    const exposed = expose(EMPTY, `${ADDRESS},10.0.0.2:80`, { public: true });
+    const adopted = (to: string) => expose(withRoutes({ ...OWN, public: true }), to);
+    const isPublic = (app: App): boolean => JSON.stringify(app).includes('"public":true');
+    const staying = [repeat(exposed, ADDRESS), repeat(exposed, ':1', { public: true }), adopted(ADDRESS)];
+    const ended = [repeat(exposed, ':1'), repeat(exposed, `${ADDRESS},:1`), adopted(':1')];
+    expect([...staying, ...ended].map(isPublic)).toEqual([true, true, true, false, false, false]);
+  });
+
   it('copies a pool that another site uses, and the routes for all hosts that lead to the same backend', () => {
     const upload = { match: { pathPrefix: '/upload' }, pool: 'old', maxRequestBodyBytes: 5_000 };
     const shared = expose(withRoutes(OWN, { pool: 'old' }), ':1');
