@@ -44,7 +44,9 @@ async function originQuery(client: ApiClient, { path, isDirectory }: ConfigFiles
     throw new CliError(EXIT.usage, '--prune needs the directory that has the files of all apps of the set');
   const set = options.set ?? (isDirectory ? basename(resolve(path)) || undefined : undefined);
   if ((set ?? commit ?? prune) === undefined) return {};
-  if ((await readLevel(client)) >= LEVEL_OF.appSets) return { set, prune, commit };
+  // Unrelated repositories can have directories of the same name.
+  const sameAuthor = options.set === undefined ? prune : undefined;
+  if ((await readLevel(client)) >= LEVEL_OF.appSets) return { set, prune, sameAuthor, commit };
   if ((options.set ?? prune) === undefined) return {};
   throw new CliError(EXIT.failure, '--set and --prune need 0.10.0 on all nodes; finish the upgrade, or omit them');
 }

@@ -90,11 +90,16 @@ export async function rollBackApp(
   const concerns = (pool: string): boolean => pools.includes(pool);
   const appOf = planned.apps[0]?.change === 'created' ? undefined : () => name;
   const written = { ...first, diff: planned.diff };
-  await showWritten(context, `revision ${first.revision}: restored ${version}`, written, {
-    ...options,
-    concerns,
-    appOf,
-  });
+  await showWritten(
+    context,
+    first.changed ? `revision ${first.revision}: restored ${version}` : 'no changes',
+    written,
+    {
+      ...options,
+      concerns,
+      appOf,
+    },
+  );
   if (https.problems.length > 0) throw new CliError(EXIT.failure, https.problems.join('\n'));
 }
 

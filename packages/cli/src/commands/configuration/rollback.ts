@@ -63,7 +63,7 @@ export function rollbackCommand(): Command {
       if (changes !== '') print(changes);
       remarkWarnings(preview);
       remarkAffected(preview);
-      if (options.keepApps !== true && preview.affectedApps !== undefined)
+      if (options.keepApps !== true && preview.affectedApps !== undefined && (await changesCluster(client, body)))
         remark('To restore everything but the apps, add --keep-apps.');
       if (left !== '') remark(`Not restored (to include this, add --exact):\n${left}`);
       if (options.dryRun === true)
@@ -76,14 +76,21 @@ export function rollbackCommand(): Command {
       const request = { query: joinQueries(query, { changeApps }), body, ...ifMatch };
       const { body: written } = await client.call('POST /v1/config/rollback', request);
       const result = { ...written, diff: preview.diff };
-      await showWritten(context, `revision ${written.revision}: restored revision ${revision}`, result, guarding);
+      const text = written.changed ? `revision ${written.revision}: restored revision ${revision}` : 'no changes';
+      await showWritten(context, text, result, guarding);
     })
     .examples('rollback 42', 'rollback 42 --keep-apps', 'rollback 42 --yes --exact', 'rollback --app shop')
     .notes(`Certificates, secrets and backend states (draining, maintenance) keep their current values unless you add --exact.
 The apps return to that revision too. The rollback needs --keep-apps or --change-apps if it would delete an app, or undo the changes
 of more than one owner. Without --exact, it also does if it would open or close an app, or remove a login that somebody else has added.
 With --app, it returns to the last version that differs, including the certificates in its file. Directly after a guard has undone a
-change, it changes nothing.`);
+change, it changes nothing. It needs --merge or --overwrite if it would undo an edit that another token has made.`);
+}
+
+/** Whether the rollback would succeed, and still change something, if it left the apps as they are. */
+async function changesCluster(client: ApiClient, body: Body): Promise<boolean> {
+  const trying = client.dryRun('POST /v1/config/rollback', { body: { ...body, keep: [...(body.keep ?? []), 'apps'] } });
+  return (await trying.catch(nullOn('INVALID_CONFIG', 'CONFLICT')))?.changed === true;
 }
 
 interface Plan {

@@ -89,7 +89,10 @@ export async function postApps(exchange: Exchange): Promise<AppResult> {
   if (prune === true && set === undefined)
     throw new FlotillaError('BAD_REQUEST', 'prune needs the name of a set; nothing was changed');
   const scope = request.caller?.scope;
-  const pruning = prune === true && { mayPrune: (name: string) => scope === undefined || matchesAny(scope.apps, name) };
+  const pruning = prune === true && {
+    sameAuthor: (request.query as AppParameters).sameAuthor === true,
+    mayPrune: (name: string) => scope === undefined || matchesAny(scope.apps, name),
+  };
   const wishes = await parseWishes(
     exchange,
     apps.map((value, at) => [`apps[${at}]`, value]),

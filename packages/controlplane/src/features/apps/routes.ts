@@ -150,7 +150,10 @@ function writeRoutes(app: FastifyInstance, context: ConfigContext, node: NodePor
   const change = { querystring: withGuardParameters(ChangeQuery) };
   const one = { querystring: FileQuery, body: validatedLater({ ...AppSchema, required: ['hosts'] }) };
   const prune = flag('Also delete the other apps of `set`, as far as the token may.');
-  const querystring = closed({ ...FileQuery.properties, ...KEEP_PARAMETERS, prune });
+  const sameAuthor = flag(
+    'With `prune`, delete only the apps whose last file came from this token, and warn of the others.',
+  );
+  const querystring = closed({ ...FileQuery.properties, ...KEEP_PARAMETERS, prune, sameAuthor });
   const several = { querystring, body: AppsBody, bodyLimit: DOCUMENT_MAX_BYTES };
   const rollback = { querystring: ApplyQuery, body: RollbackBody, preValidation: defaultBody };
   const maintenance: RouteParts = { ...change, role: 'operator' };

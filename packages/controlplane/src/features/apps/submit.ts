@@ -44,6 +44,7 @@ export interface AppParameters extends WriteParameters, GuardParameters, Pick<Op
   readonly ifVersion?: string;
   readonly takeOver?: boolean;
   readonly prune?: boolean;
+  readonly sameAuthor?: boolean;
   readonly commit?: string;
   readonly changeApps?: string;
 }
@@ -169,7 +170,8 @@ export async function submitApps(exchange: Exchange, operation: Operation): Prom
 function optionsOf({ context, request, node }: Exchange): Options {
   const { edits, exact = false, source, set } = request.query as AppParameters;
   const [readSecret, isOfTeam] = [secretReader(context.sealing.keyring), request.caller?.scope !== undefined];
-  return { ...(edits && { edits }), ...(source && { source }), ...(set && { set }), exact, node, readSecret, isOfTeam };
+  const choices = { ...(edits && { edits }), ...(source && { source }), ...(set && { set }), exact };
+  return { ...choices, node, readSecret, isOfTeam, author: request.caller?.actor ?? '' };
 }
 
 /** The record only lets open pages fetch their files, so its failure must not make a finished rollback look failed. */

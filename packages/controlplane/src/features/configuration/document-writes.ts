@@ -73,6 +73,7 @@ const DOUBTS = {
     'this rollback would also undo later changes of',
     'To restore everything but the apps, add "apps" to keep. To undo those changes too,',
   ],
+  rollbackOfApps: ['this rollback would also undo later changes of', 'Only apps have changed since. To undo that,'],
 } as const;
 
 /** Throws unless `changeApps` has decided. A dry run gets the doubts back instead. */
@@ -249,7 +250,8 @@ async function restore(exchange: Exchange, { revision, keep: words, exact }: Rol
       return write(exchange, { type: 'config.replace', isRollback: true, document, ifApps });
     }
     const { author } = conditionsOf(exchange);
-    const doubts = refuseDoubts(request, 'rollback', [
+    const kind = keeper?.isUnchangedFor(state, {}, revision) ? 'rollbackOfApps' : 'rollback';
+    const doubts = refuseDoubts(request, kind, [
       ...(keeper?.appsInRollback(state, config, revision) ?? []),
       ...(keeper && keep?.includes('states') ? keeper.undoneByRollback(state, config, revision, author) : []),
     ]);

@@ -155,7 +155,7 @@ it('refuses an encrypted value, which a team need not know', async () => {
   expect(await statusOf(team('PUT', '/v1/secrets/vault', { value: '-----BEGIN SEALED SECRET-----\nAA==' }))).toBe(403);
 });
 
-it("prunes only the team's own apps of a set", async () => {
+it("prunes only the team's own apps of a set, and with sameAuthor only those that the token has applied", async () => {
   const team = await teamOf('own-*');
   const fileOf = (app: string) => ({
     app,
@@ -169,4 +169,12 @@ it("prunes only the team's own apps of a set", async () => {
   expect(apps).toMatchObject([{ change: 'unchanged' }, { name: 'own-gone', change: 'deleted' }]);
   expect(await statusOf(admin('GET', '/v1/apps/foreign'))).toBe(200);
   expect(await statusOf(admin('POST', '/v1/apps?prune=true', { apps: [] }))).toBe(400);
+  await must(
+    team('POST', '/v1/apps?set=sites&prune=true&sameAuthor=true', { apps: ['own-kept', 'own-new'].map(fileOf) }),
+  );
+  const pruned = await must(
+    admin('POST', '/v1/apps?set=sites&prune=true&sameAuthor=true', { apps: [fileOf('own-kept')] }),
+  );
+  expect(pruned.apps).toMatchObject([{ change: 'unchanged' }, { name: 'foreign', change: 'deleted' }]);
+  expect(JSON.stringify(pruned.warnings)).toContain('app own-new of set sites is not pruned');
 });

@@ -29,7 +29,7 @@ const ofLock = { ...all, check: check.lock };
 const ofGuard = { ...all, check: check.guard };
 const change = { query: GUARDED, show: view.written };
 const appChange = { ...change, check: check.app };
-const appFile = { query: `${GUARDED} edits exact takeOver source set prune commit`, mayGrow: true } as const;
+const appFile = { query: `${GUARDED} edits exact takeOver source set prune sameAuthor commit`, mayGrow: true } as const;
 const stored = { ...change, query: `${GUARDED} app`, mayGrow: true } as const;
 const shift = { ...all, body: 'listener route from to steps accept', check: check.shift };
 

@@ -102,9 +102,14 @@ export function outdatedCopies(state: ReadonlyState, document: unknown): Affecte
 export function appsInRollback(state: ReadonlyState, config: Config, revision: number): AffectedApp[] {
   const owners = new Set(ownershipOfRollback(state, planDocument(state, config), revision).owners);
   const needsDecision = owners.size > 1;
+  const described = partsByKey(config);
   return Array.from(state.apps.entries()).flatMap(([name, row]) => {
     const isLive = row.removedRevision === undefined;
-    if (isLive && !existedAt(row, revision)) return doubt(name, 'would be deleted');
+    if (isLive && !existedAt(row, revision)) {
+      const staying = namesIn(row.owns, 'host').filter((host) => described.has(keyOf('host', host)));
+      if (staying.length === 0) return doubt(name, 'would be deleted');
+      return doubt(name, `would no longer be an app; ${staying.join(', ')} would be served as in revision ${revision}`);
+    }
     if (!owners.has(appOwner(name))) return [];
     if (isLive) return needsDecision ? doubt(name, 'would lose its later changes') : [];
     const effect = 'was deleted since, and is served again. To leave the apps as they are, roll back with --keep-apps';

@@ -31,6 +31,8 @@ export class Batch {
   readonly uses: Uses;
   /** The apps that the request deletes. Its other apps can take their hosts and names. */
   readonly pruned: readonly AppRow[];
+  /** The warnings about the apps of the set that stay because another author has applied them. */
+  readonly spared: readonly ErrorDetail[];
   /** The listeners that earlier apps of the request create, each with the app that has it to itself. */
   readonly newListeners = new Map<string, { readonly ref: ListenerRef; readonly owner: string | undefined }>();
   readonly newCertificates = new Map<string, Certificate>();
@@ -57,7 +59,7 @@ export class Batch {
       ];
       for (const key of keys) this.listedBy.getOrInsert(key, app);
     }
-    this.pruned = prunedApps(state, this.#stored, options);
+    ({ pruned: this.pruned, spared: this.spared } = prunedApps(state, this.#stored, options));
     for (const { name, owns } of this.pruned) {
       this.#stored.add(name);
       for (const host of namesIn(owns, 'host')) this.#hosts.add(host);

@@ -70,7 +70,7 @@ export function proposeApps(state: ReadonlyState, wishes: readonly Wish[], optio
   const review = { batch, ownerOf, ...previewDelta(state, proposal.delta) };
   const found = [...reviewTargets(review, targets), ...mistakesOf(review, targets).map(rewordMessage)];
   const records = withOwnership(state, proposal.records, wishes, targets);
-  return { ...proposal, records, warnings: [...proposal.warnings, ...found] };
+  return { ...proposal, records, warnings: [...proposal.warnings, ...found, ...batch.spared] };
 }
 
 export function proposeDeletion(state: ReadonlyState, name: string, options: Options): Proposal {

@@ -1,9 +1,9 @@
 /** Computes the rollback of one app. */
-import { FlotillaError } from '@flotilla/shared';
+import { type ConfigChange, FlotillaError } from '@flotilla/shared';
 import type { ReadonlyState } from '../../../state-machine/index.ts';
 import { findPoolReturns, findShiftBack } from '../../deployments/index.ts';
 import { invalidApps, parseApp } from '../input/parse.ts';
-import { undoneEdits } from '../resources/edits.ts';
+import { editsOf, undoneEdits } from '../resources/edits.ts';
 import { expandedSite, type LiveRoutes, routesOfApps, withoutStates } from '../resources/site.ts';
 import {
   missingVersion,
@@ -26,7 +26,7 @@ import { currentVersion, liveApp } from '../state/rows.ts';
 import type { AppRow } from '../state/tables.ts';
 import { planRoutes } from './plan-app.ts';
 import { type Proposal, proposalOf, proposeApps } from './proposal.ts';
-import type { Options, PastEdits } from './target.ts';
+import type { Options, PastEdits, Target } from './target.ts';
 
 interface Rollback {
   readonly state: ReadonlyState;
@@ -35,8 +35,8 @@ interface Rollback {
   readonly routes: LiveRoutes;
   readonly line: readonly Version[];
   readonly options: Options;
-  /** True if the request names a revision. */
-  readonly isNamed: boolean;
+  /** The revision that the request names, if any. */
+  readonly named: number | undefined;
 }
 
 /** Without a revision, it goes one version back. */
@@ -48,8 +48,8 @@ export function proposeRollback(
 ): Proposal {
   const row = state.apps.get(name) ?? existingApp(state, name);
   const routes = routesOfApps(state, liveApp(state, name) ? [row] : []);
-  const rollback = { state, row, routes, line: versionLine(state, row), options, isNamed: revision !== undefined };
-  const proposal = revision === undefined ? proposeStepBack(rollback) : proposeRevision(rollback, revision);
+  const rollback = { state, row, routes, line: versionLine(state, row), options, named: revision };
+  const proposal = propose(rollback);
   const planned = proposal.targets.flatMap(({ origins }) => origins).flatMap((origin) => origin.routes);
   const { warnings, isSwitch } = findPoolReturns(state, allRoutes(routes), planned);
   const details = warnings.map((message) => ({ path: 'app', message }));
@@ -58,7 +58,10 @@ export function proposeRollback(
 
 const allRoutes = (routes: LiveRoutes) => [...routes.values()].flat().flatMap((origin) => origin.routes);
 
-/** A request that decides about the edits itself chooses only among the files. */
+const propose = (rollback: Rollback): Proposal =>
+  rollback.named === undefined ? proposeStepBack(rollback) : proposeRevision(rollback, rollback.named);
+
+/** Returns the versions that a rollback can return to. With `merge` or `overwrite`, an edit does not count as one. */
 function choices({ line, options }: Rollback): readonly Version[] {
   if (options.edits === undefined) return line;
   return line.filter(({ revision, kind, file }) => kind === 'undo' || file?.revision === revision);
@@ -66,7 +69,7 @@ function choices({ line, options }: Rollback): readonly Version[] {
 
 function proposeRevision(rollback: Rollback, revision: number): Proposal {
   const version = versionAt(rollback.state, choices(rollback), revision);
-  if (version === undefined) throw missingVersion(rollback.row, revision);
+  if (version === undefined) throw missingVersion(rollback.state, rollback.row, revision);
   return proposeVersion(rollback, version, version.file.restores === revision ? revision : version.revision);
 }
 
@@ -81,7 +84,7 @@ function proposeStepBack(rollback: Rollback): Proposal {
   );
   if (newest?.kind === 'undo' && !isPartial) return proposeNothing(rollback, newest.revision);
   const version = previousVersion(state, row, choices(rollback)) ?? previousVersion(state, row, line);
-  if (version === undefined) throw missingVersion(row, undefined);
+  if (version === undefined) throw missingVersion(state, row, undefined);
   return proposeVersion(rollback, version, version.revision);
 }
 
@@ -95,6 +98,8 @@ function proposeNothing({ state, row, routes, line, options }: Rollback, undoRev
 
 function proposeVersion(rollback: Rollback, version: RestorableVersion, restores: number): Proposal {
   const { state, row, options } = rollback;
+  const undone = options.edits === undefined ? undoneEditsOfOthers(rollback, version) : [];
+  if (undone.length > 0) return proposeConflict(rollback, undone);
   const { file } = version;
   const parsed = parseApp(appOf(file));
   if (!parsed.ok) throw invalidApps(parsed.errors);
@@ -111,12 +116,33 @@ function proposeVersion(rollback: Rollback, version: RestorableVersion, restores
   return { ...proposal, restores, summary: `app ${row.name} back to revision ${restores}` };
 }
 
+/** Returns the edits that a return to the version would undo, if another author has edited the app since then. */
+function undoneEditsOfOthers({ state, row, routes, line, options }: Rollback, version: RestorableVersion) {
+  const isOfOther = ({ revision, kind, isDiscarded, entry }: Version): boolean =>
+    revision > version.revision && kind === 'edit' && !isDiscarded && entry?.author !== options.author;
+  if (options.author === undefined || row.removedRevision !== undefined || !line.some(isOfOther)) return [];
+  const past = readVersion(state, row, line, version);
+  if (past === undefined) return [];
+  const live = readLiveApp(state, routes, row);
+  const [before, now] = [withListedCertificates(past), withListedCertificates(live)];
+  if (version.file === currentVersion(row)) return editsOf(before, now);
+  return undoneEdits(withoutStates(live.current), now, before);
+}
+
+/** Plans what `overwrite` would do, because a user who confirms the preview sends that decision. */
+function proposeConflict(rollback: Rollback, undone: readonly ConfigChange[]): Proposal {
+  const proposal = propose({ ...rollback, options: { ...rollback.options, edits: 'overwrite' } });
+  const withEdits = <T extends Pick<Target, 'edits'>>(item: T): T =>
+    item.edits.length > 0 ? item : { ...item, edits: undone };
+  return { ...proposal, targets: proposal.targets.map(withEdits), apps: proposal.apps.map(withEdits) };
+}
+
 function readPastEdits(rollback: Rollback, version: RestorableVersion): PastEdits | undefined {
-  const { state, row, line, options, isNamed } = rollback;
+  const { state, row, line, options, named } = rollback;
   const past = row.removedRevision === undefined ? readVersion(state, row, line, version) : undefined;
   if (past === undefined) return undefined;
   // Edits that are older than the history may have come after the revision that the user means.
-  if (isNamed && version.entry?.owners === undefined && editsOfApp(past).length > 0) return undefined;
+  if (named !== undefined && version.entry?.owners === undefined && editsOfApp(past).length > 0) return undefined;
   const edits = {
     before: withoutStates(expandedSite(expansionOf(past.file))),
     after: withListedCertificates(past),

@@ -37,6 +37,10 @@ export interface Options {
   readonly set?: string;
   /** If set, the apps of `set` that pass this test are deleted unless the request has them. */
   readonly mayPrune?: (name: string) => boolean;
+  /** If true, pruning leaves the apps whose last file came from another author. */
+  readonly sameAuthor?: boolean;
+  /** The token of the request, as the history names it. */
+  readonly author?: string;
   readonly node: NodePorts;
   readonly isOfTeam?: boolean;
   /** Returns the plain text of a secret, or null if it is not available. */

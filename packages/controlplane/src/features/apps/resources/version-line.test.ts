@@ -103,6 +103,31 @@ describe('a rollback of an app', () => {
     expect(afterRollback(undefined, { edits })).toEqual([1_000, weight, 1]);
   });
 
+  describe('over the edit of another author', () => {
+    const conflictOf = (revision?: number) => refusalOf(() => log.rollBack('shop', revision, { author: 'ann' }));
+
+    it('needs a decision, with which it restores the previous file', () => {
+      log.apply(file(2_000));
+      addRoute('shop.test', { author: 'bob' });
+      for (const named of [undefined, first]) expect(conflictOf(named)).toContain('this would undo edits');
+      expect(afterRollback(undefined, { edits: 'merge' })).toEqual([1_000, 100, 2]);
+    });
+
+    it('needs no decision for the own changes that came after that edit', () => {
+      addRoute('shop.test', { author: 'bob' });
+      log.apply(file(2_000), { edits: 'merge' });
+      setBackend({ weight: 7, author: 'ann' });
+      expect([conflictOf(), conflictOf(), served()]).toEqual(['accepted', 'accepted', [1_000, 100, 2]]);
+      expect(conflictOf()).toContain('this would undo edits');
+    });
+
+    it('needs a decision if that edit has restored the value of the file', () => {
+      setBackend({ weight: 7, author: 'ann' });
+      setBackend({ weight: 100, author: 'bob' });
+      expect(conflictOf()).toContain('this would undo edits');
+    });
+  });
+
   it('undoes an edit of a file that is older than the history', () => {
     passHistory();
     setBackend({ weight: 7 });

@@ -129,12 +129,18 @@ export function versionAt(state: ReadonlyState, line: readonly Version[], at: nu
   );
 }
 
-export function missingVersion(row: AppRow, revision: number | undefined): FlotillaError {
-  const stored = row.versions.flatMap((item) => (item.undoneRevision === undefined ? item.revision : [])).join(', ');
+export function missingVersion(state: ReadonlyState, row: AppRow, revision: number | undefined): FlotillaError {
+  const current = currentVersion(row);
+  const stored = row.versions.flatMap((item) => (item.undoneRevision === undefined ? item.revision : []));
   const which = revision === undefined ? 'no earlier version' : `no stored version of revision ${revision}`;
-  return new FlotillaError('NOT_FOUND', `app ${row.name} has ${which}`, {
-    hint: `Name one of the stored revisions: ${stored}.`,
-  });
+  const message = `app ${row.name} has ${which}`;
+  if (revision !== undefined || stored.length > 1)
+    return new FlotillaError('NOT_FOUND', message, { hint: `Name one of the stored revisions: ${stored.join(', ')}.` });
+  const before = current.isFirst && state.history.get(String(current.revision))?.previousRevision;
+  const hint = before
+    ? `It was created after revision ${before}. To undo that and all later changes, roll the whole configuration back to ${before}, and add ?changeApps=${row.name}`
+    : 'To change it, apply another file.';
+  return new FlotillaError('NOT_FOUND', message, { hint });
 }
 
 /**
