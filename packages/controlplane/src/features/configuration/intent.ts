@@ -2,14 +2,14 @@
  * Decides which certificates, secrets and backend states a document changes: those that differ from its base. See
  * `state/keep-current.ts`.
  */
-import type { Config, SecretConfig } from '@flotilla/shared';
+import { type Config, KIND_OF, type SecretConfig } from '@flotilla/shared';
 import { certificateDigest, certificateFacts } from '@flotilla/shared/runtime';
 import type { Keyring } from '../../secrets/keyring.ts';
 import { backendKey, type ReadonlyState } from '../../state-machine/index.ts';
 import type { HistoryRow, UndoRow } from '../../state/rows.ts';
 import { storedInput, unpackInput } from './packed-input.ts';
 import { readConfigAt } from './state/history.ts';
-import type { Intent } from './state/keep-current.ts';
+import type { Intent, UploadList } from './state/keep-current.ts';
 import { readHistory } from './state/reads.ts';
 
 /** What a document is based on: the ID of an applied file, or else a revision. */
@@ -52,7 +52,9 @@ function differencesFrom(
   const states = new Map(
     original.pools.flatMap(({ name, backends }) => backends.map(({ id, state }) => [backendKey(name, id), state])),
   );
+  const isStoredAlone = storedAloneTest(state);
   return {
+    spares: (list, name) => !(list === 'secrets' ? secrets : pems).has(name) && isStoredAlone(list, name),
     changesCertificate: ({ name, certPem }) => pems.get(name) !== asStored(certPem),
     changesState: (pool, id, wanted) => (states.get(backendKey(pool, id)) ?? 'enabled') !== wanted,
     changesSecret(given) {
@@ -60,6 +62,19 @@ function differencesFrom(
       const [wanted, current, previous] = versions.map((secret) => textOf(secret, keyring));
       return wanted === null || wanted === current || wanted !== previous;
     },
+  };
+}
+
+/** Returns a test for a secret or certificate that no app's file lists, and that no whole document in the history has created. */
+function storedAloneTest(state: ReadonlyState): (list: UploadList, name: string) => boolean {
+  const creators = new Map<string, string>();
+  for (const { action, undo } of readHistory(state))
+    for (const list of ['certificates', 'secrets'] as const)
+      for (const [name, before] of Object.entries(undo[list] ?? {}))
+        if (before === null) creators.getOrInsert(`${KIND_OF[list]}/${name}`, action);
+  return (list, name) => {
+    const key = `${KIND_OF[list]}/${name}`;
+    return !state.appClaims.has(key) && !DOCUMENT_ACTIONS.has(creators.get(key) ?? '');
   };
 }
 

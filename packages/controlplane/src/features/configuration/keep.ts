@@ -52,7 +52,8 @@ export const KEEP_PARAMETERS = {
   base: Type.Optional(
     Type.Integer({
       minimum: 0,
-      description: 'For `keep`: the revision that the document is based on. Only differences from it count as changes.',
+      description:
+        'For `keep`: the revision that the document is based on. Only differences from it count as changes, so a secret or certificate that was stored alone since then stays.',
     }),
   ),
 };
