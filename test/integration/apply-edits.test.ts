@@ -121,6 +121,26 @@ describe.each(['a saved file', 'a file without a comment', 'a directory with an 
     expect((await backend()).state).toBe('enabled');
   });
 
+  it('leaves a secret and a certificate that were stored alone, until the file has listed them', async () => {
+    const stored = async () => {
+      const { secrets = [], certificates = [] } = await call('GET', '/v1/config');
+      return [...secrets, ...certificates].map(({ name }) => name);
+    };
+    await call('PUT', '/v1/secrets/users', { value: 'alice' });
+    await call('PUT', '/v1/certificates/c', CERTIFICATE_ONE);
+    expect(await diff(source)).toBe(0);
+    write('ab');
+    await expectApply([source], `ab${s}`);
+    expect(await stored()).toEqual(['users', 'c']);
+    write('ab', withUsers('alice'));
+    expect(await expectApply([source], `ab${s}`)).toContain('no changes');
+    write('ab');
+    await expectApply([source], `ab${s}`);
+    expect(await stored()).toEqual(['c']);
+    await expectApply(['--exact', '--overwrite', source], `ab${s}`);
+    expect(await stored()).toEqual([]);
+  });
+
   it('counts a rollback as an edit but not the undo of a guard, and shows the commit in the history', async () => {
     ({ revision } = (await history())[0]);
     write('ab');
@@ -146,6 +166,49 @@ it('treats two readings of one revision as different files, and changes neither'
   [comment, file] = [first, newFile()];
   write('a');
   await expectApply(['--merge', file], 'ac');
+});
+
+it('does not store an unchanged file again', async () => {
+  write('ab');
+  await expectApply([file], 'ab');
+  const before = await call('GET', '/v1/config/inputs');
+  expect(await expectApply(['--commit', 'abcdef0', file], 'ab')).toContain('no changes');
+  expect(await call('GET', '/v1/config/inputs')).toEqual(before);
+});
+
+describe('a site of the cluster that becomes an app', () => {
+  const adopt = (address: string) =>
+    call('PUT', '/v1/apps/a?takeOver=true', appOf('a', { backends: [{ id: 'b1', address }] }));
+  beforeEach(async () => {
+    const routes = [{ match: { host: 'a.test' }, pool: 'a' }];
+    const listeners = [{ name: 'web', port: WEB_PORT, protocol: 'http', routes }];
+    ({ revision } = await call('PUT', '/v1/config?changeApps=*', documentOf('a', { listeners })));
+    writeFileSync(file, (await run('get', 'config')).stdout);
+  });
+
+  it('is a difference to a saved file only if the app serves it differently', async () => {
+    const exposed = await run('expose', 'a.test', '--to', '127.0.0.1:9');
+    expect(exposed.code, exposed.stderr).toBe(0);
+    await patch({ state: 'draining' });
+    expect(await run('diff', file)).toMatchObject({ code: 0, stdout: '' });
+    await adopt('127.0.0.1:10');
+    expect(await run('diff', file)).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining('App a serves its site'),
+    });
+    expect(await expectApply([file], 'a')).toContain('no changes');
+  });
+
+  it('returns to the cluster with the rollback that the refusals suggest', async () => {
+    await adopt('127.0.0.1:10');
+    expect((await run('rollback', '--app', 'a')).stderr).toContain(`back to ${revision}, and add --change-apps a`);
+    const { stderr } = await run('rollback', `${revision}`);
+    expect(stderr).toContain(`a.test would be served as in revision ${revision}`);
+    expect(stderr).not.toMatch(/would be deleted|--keep-apps/);
+    expect((await run('rollback', `${revision}`, '--keep-apps')).stdout).toBe('no changes\n');
+    expect((await run('rollback', `${revision}`, '--change-apps', 'a')).stdout).toContain('restored');
+    expect((await backend()).address).toBe('127.0.0.1:9');
+  });
 });
 
 it('keeps the edits of others with --exact, and replaces the states of backends', async () => {

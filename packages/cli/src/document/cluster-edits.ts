@@ -17,17 +17,17 @@ import {
   type Merged,
   type RouteConfig,
 } from '@flotilla/shared';
-import { type Owned, partsByKey, withoutOwned } from '@flotilla/shared/apps';
+import { partsByKey, withoutOwned } from '@flotilla/shared/apps';
 import { certificateDigest } from '@flotilla/shared/runtime';
 import { defaultsUpdater, documentWithCurrentDefaults } from '@flotilla/shared/schema';
 import { type ApiClient, nullOn } from '../client/index.ts';
 import { HISTORY_MAX_COUNT } from '../limits.ts';
 import { renderBetween } from '../output/diff.ts';
-import { comparable, type Sides } from './comparable.ts';
+import { comparable, outdatedCopies, type Sides } from './comparable.ts';
 import type { ConfigSource } from './config-source.ts';
 import { type FileBase, findBase, identityOf, type MissingBase } from './file-base.ts';
 import { normalize, toDocument } from './normalize.ts';
-import { readLevel, readOwned } from './owned.ts';
+import { type OwnedByApps, readLevel, readOwned } from './owned.ts';
 import { originOf } from './revision-line.ts';
 
 export interface Edits {
@@ -62,6 +62,8 @@ export interface Comparison {
   /** The revision with which the file was compared, if it has a base. */
   readonly revision?: number;
   readonly missingBase?: MissingBase;
+  /** The apps that serve a site differently than the file's ignored copy of it. */
+  readonly outdatedApps?: readonly string[];
   /** Set if `document` would undo edits. */
   readonly edits?: Edits;
 }
@@ -91,19 +93,20 @@ export async function compareWithCluster(
   const read = await readSides(client, own, base);
   // The dry run of an invalid file reports its errors.
   if (read === null) return compared;
-  const { sides, ignoresCopies } = read;
+  const { sides, ignoresCopies, outdatedApps } = read;
   const document = ignoresCopies ? toDocument(sides.file) : own;
-  if (preview === null) return { ...compared, document };
+  const unedited = { ...compared, document, outdatedApps };
+  if (preview === null) return unedited;
   const { value, conflicts } = mergeConfigs(sides);
-  if (conflicts.length === 0 && isDeepStrictEqual(value, sides.file)) return { ...compared, document };
+  if (conflicts.length === 0 && isDeepStrictEqual(value, sides.file)) return unedited;
   const merged = toDocument(value);
   if (conflicts.length === 0 && (await haveSameEffect([document, merged], (each) => preview(each, baseQuery))))
-    return { ...compared, document };
+    return unedited;
   const authors = history
     .filter((item) => item.revision > since && item.owners?.includes('cluster') !== false)
     .map(({ author }) => author || 'anonymous');
   const text = renderBetween(sides.base, sides.live);
-  return { ...compared, document, edits: { since, authors: [...new Set(authors.reverse())], text, merged, conflicts } };
+  return { ...unedited, edits: { since, authors: [...new Set(authors.reverse())], text, merged, conflicts } };
 }
 
 /** A node keeps what apps need, such as a secret of the cluster, so a file that lacks it undoes nothing. */
@@ -134,7 +137,7 @@ async function readSides(client: ApiClient, own: object, fileBase: FileBase) {
     live: withoutOwned(update(live), apps),
     file: withoutOwned(file, apps),
   });
-  return { sides, ignoresCopies: !isSame(sides.file, file) };
+  return { sides, ignoresCopies: !isSame(sides.file, file), outdatedApps: outdatedCopies(apps, file, update(live)) };
 }
 
 /** A node of a newer version may return fields that this version does not know. */
@@ -166,7 +169,7 @@ async function readBase(client: ApiClient, { input, since }: FileBase, known: re
 }
 
 /** Returns the apps that the file has nothing of, or, if it was read with the apps, only an unchanged copy. */
-function ignoredApps(apps: Owned, file: Config, read: Config | null): Owned {
+function ignoredApps(apps: OwnedByApps, file: Config, read: Config | null): OwnedByApps {
   const [own, original] = [partsByKey(file), read && partsByKey(read)];
   return apps.filter(({ keys }) => keys.every((key) => !own.has(key) || isSame(own.get(key), original?.get(key))));
 }

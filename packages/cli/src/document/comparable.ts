@@ -1,7 +1,8 @@
 /** Removes the differences between a cluster file, its base and the cluster that are no edits. */
-import type { Config, ListenerConfig } from '@flotilla/shared';
-import { isBareListener } from '@flotilla/shared/apps';
+import { type Config, isSame, type ListenerConfig } from '@flotilla/shared';
+import { isBareListener, partsByKey } from '@flotilla/shared/apps';
 import { KEPT_SETTINGS } from '@flotilla/shared/schema';
+import type { OwnedByApps } from './owned.ts';
 
 export interface Sides {
   readonly base: Config;
@@ -19,9 +20,22 @@ export function comparable({ base, live, file }: Sides): Sides {
   };
 }
 
+/** Returns the names of the apps whose routes or pools the file has, but not as they are served now. */
+export function outdatedCopies(apps: OwnedByApps, file: Config, live: Config): string[] {
+  // A site's routes get other names when it becomes an app.
+  const partsOf = ({ listeners, ...rest }: Config) =>
+    partsByKey({
+      ...rest,
+      listeners: listeners.map((item) => ({ ...item, routes: item.routes.map((route) => ({ ...route, name: '' })) })),
+    });
+  const [own, served] = [partsOf(file), partsOf(withOperationalState(live, file))];
+  const differs = (key: string): boolean => own.has(key) && !isSame(own.get(key), served.get(key));
+  return apps.flatMap(({ name, keys }) => (keys.some(differs) ? name : []));
+}
+
 /**
- * Copies backend states, secrets and uploaded certificates from `source`. The node decides which of these a file changes.
- * It also keeps some settings if a file omits them.
+ * Copies backend states, secrets and uploaded certificates from `source`, because the node decides which of these a file
+ * changes. The `KEPT_SETTINGS` that `source` omits are unset too, because a file that omits them leaves them as they are.
  */
 function withOperationalState(config: Config, source: Config): Config {
   const uploads = new Map(source.certificates.filter(({ acme }) => !acme).map((item) => [item.name, item]));

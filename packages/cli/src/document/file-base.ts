@@ -31,7 +31,8 @@ function isVersionOf(reading: Reading | null, { file, isEqual }: AppliedInput): 
   const { saved, path } = identityOf(reading);
   if (!isSameOrigin(file.saved, saved)) return false;
   if (path !== undefined || file.path === undefined) return file.path === path;
-  // Releases before 0.10.0 stored a path of their own, and gave a file outside Git a new comment if it equaled the result.
+  // Releases before 0.10.0 stored each file with a path. They also rewrote the comment of a file that was outside Git and equaled
+  // the resulting configuration. A file that still has the previous comment is then another copy, with another base.
   return !file.path.startsWith(COPY_PREFIX) && (file.commit !== undefined || !isEqual);
 }
 

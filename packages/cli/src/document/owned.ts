@@ -1,11 +1,12 @@
 /** Asks the cluster what a cluster file depends on: the parts of apps, which it leaves out, and the feature level. */
-import type { Owned } from '@flotilla/shared/apps';
 import { type ApiClient, joinQueries, nullOn, type Query } from '../client/index.ts';
+
+export type OwnedByApps = readonly { readonly name: string; readonly keys: readonly string[] }[];
 
 const nullIfForbidden = nullOn(403);
 
 /** A team sees nothing but its apps, so nothing is left out for it. */
-export async function readOwned(client: ApiClient, since: number, query: Query = {}): Promise<Owned> {
+export async function readOwned(client: ApiClient, since: number, query: Query = {}): Promise<OwnedByApps> {
   const call = { query: joinQueries(query, { since }) };
   return (await client.get('GET /v1/config/owned', call).catch(nullIfForbidden))?.apps ?? [];
 }

@@ -15,7 +15,7 @@ import {
 } from '../../document/index.ts';
 import { confirmedApps, guardQuery, remarkAffected, showWritten, whenWritten } from '../../guards/index.ts';
 import { printerOf, renderValue, show, showDone, warn } from '../../output/index.ts';
-import { dryRun, keptValues, prepare, preview, type Proposal, write } from './apply-proposal.ts';
+import { dryRun, isStored, keptValues, prepare, preview, type Proposal, write } from './apply-proposal.ts';
 
 export async function applyClusterFile(context: ApiContext, files: ConfigFiles, options: ApplyOptions): Promise<void> {
   const { client, format } = context;
@@ -44,7 +44,8 @@ export async function applyClusterFile(context: ApiContext, files: ConfigFiles, 
   const { commit } = options;
   if (changes === '') {
     // The file becomes the base all the same, for example if it has adopted an edit.
-    await write(client, proposal, { query: { wait: 'commit' }, previewed, commit });
+    if (!(await isStored(client, proposal, previewed)))
+      await write(client, proposal, { query: { wait: 'commit' }, previewed, commit });
     const isWhole = merge === undefined && keptValues(previewed).length === 0;
     await showWritten(context, 'no changes', previewed, { ...options, isWhole });
     return;
@@ -77,6 +78,7 @@ export async function diffClusterFile(context: ApiContext, files: ConfigFiles, o
   const changes = await preview(proposal, previewed);
   remarkAffected(previewed);
   if (format !== 'table') show(renderValue(format, previewed.diff));
+  if (proposal.outdatedApps?.length) process.exitCode = EXIT.failure;
   if (changes === '') return;
   if (format === 'table') show(edits === undefined ? changes : `Changes with --overwrite:\n${changes}`);
   const refusal = refusalOf(proposal, {}, true);

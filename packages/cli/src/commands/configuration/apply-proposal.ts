@@ -1,5 +1,5 @@
 /** Builds the request that replaces the configuration with a cluster file, previews it and sends it. */
-import type { DryRunResponse } from '@flotilla/shared';
+import { type DryRunResponse, isSame } from '@flotilla/shared';
 import type { ApplyOptions } from '../../apps/index.ts';
 import { type ApiClient, joinQueries, type Query } from '../../client/index.ts';
 import {
@@ -76,15 +76,36 @@ export async function write(client: ApiClient, proposal: Proposal, { query, prev
   return response;
 }
 
+/**
+ * Whether the cluster already has a file that changes nothing as its base. If no revision has followed the base, the two can
+ * differ only in the items that stay without being listed, such as a secret.
+ */
+export async function isStored(client: ApiClient, proposal: Proposal, previewed: DryRunResponse): Promise<boolean> {
+  const { own, merge, baseQuery } = proposal;
+  if (baseQuery.input === undefined || baseQuery.base !== previewed.revision) return false;
+  if (merge !== undefined || keptValues(previewed).length > 0) return false;
+  const { config } = await client.get('GET /v1/config/inputs', { query: { id: baseQuery.input } });
+  return isSame(namesIn(own), namesIn(config));
+}
+
+function namesIn(document: unknown): string[][] {
+  const lists = document as Partial<Record<string, readonly { readonly name: string }[]>>;
+  return ['listeners', 'pools', 'certificates', 'secrets'].map((list) => (lists[list] ?? []).map(({ name }) => name));
+}
+
 /** Apps always stay, so they are no difference between the file and the cluster. */
 export const keptValues = ({ kept = [] }: DryRunResponse): string[] => kept.filter((path) => !path.startsWith('apps.'));
 
 /** Prints the kept values and the warnings of a dry run. Returns the rendered diff, or '' if nothing changes. */
-export async function preview({ source, merge }: Proposal, body: DryRunResponse): Promise<string> {
+export async function preview({ source, merge, outdatedApps = [] }: Proposal, body: DryRunResponse): Promise<string> {
   const { warnings, diff } = body;
   const kept = keptValues(body);
   if (kept.length > 0)
     remark(`Keeping the current values (add --exact to replace them):\n${kept.map((path) => `  ${path}`).join('\n')}`);
+  for (const name of outdatedApps)
+    remark(
+      `App ${name} serves its site differently than this file says. apply ignores that part of the file; remove it.`,
+    );
   source.warn(warnings, merge);
   const { renderDiff } = await import('../../output/diff.ts');
   return renderDiff(diff);
