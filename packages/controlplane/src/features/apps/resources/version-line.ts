@@ -130,17 +130,17 @@ export function versionAt(state: ReadonlyState, line: readonly Version[], at: nu
 }
 
 export function missingVersion(state: ReadonlyState, row: AppRow, revision: number | undefined): FlotillaError {
-  const current = currentVersion(row);
-  const stored = row.versions.flatMap((item) => (item.undoneRevision === undefined ? item.revision : []));
   const which = revision === undefined ? 'no earlier version' : `no stored version of revision ${revision}`;
-  const message = `app ${row.name} has ${which}`;
-  if (revision !== undefined || stored.length > 1)
-    return new FlotillaError('NOT_FOUND', message, { hint: `Name one of the stored revisions: ${stored.join(', ')}.` });
-  const before = current.isFirst && state.history.get(String(current.revision))?.previousRevision;
-  const hint = before
-    ? `It was created after revision ${before}. To undo that and all later changes, roll the whole configuration back to ${before}, and add ?changeApps=${row.name}`
-    : 'To change it, apply another file.';
-  return new FlotillaError('NOT_FOUND', message, { hint });
+  const error = (hint: string) => new FlotillaError('NOT_FOUND', `app ${row.name} has ${which}`, { hint });
+  const current = revision === undefined ? currentVersion(row) : undefined;
+  const before = current?.isFirst && state.history.get(String(current.revision))?.previousRevision;
+  if (before)
+    return error(
+      `It was created after revision ${before}. To undo that and all later changes, roll the whole configuration back to ${before}, and add ?changeApps=${row.name}`,
+    );
+  const stored = row.versions.filter((item) => item !== current && item.undoneRevision === undefined);
+  if (stored.length === 0) return error('To change it, apply another file.');
+  return error(`Name one of the stored revisions: ${stored.map((item) => item.revision).join(', ')}.`);
 }
 
 /**
