@@ -1,6 +1,7 @@
 /** What the admin does to the whole cluster. It may change an app only if the result lists that app. */
 import { rmSync } from 'node:fs';
 import { parseDocument } from 'yaml';
+import { passwordFile, SHARED_SECRET } from './app-file.ts';
 import type { App } from './app.ts';
 import { Browser } from './browser.ts';
 import { pass, within } from './clock.ts';
@@ -92,6 +93,7 @@ async function applyClusterFile(scene: AdminScene): Promise<void> {
   const decision = how === 'without revision' ? 'overwrite' : how;
   const flags = ['merge', 'overwrite'].includes(decision) ? [`--${decision}`] : [];
   const file = company.services.file('cluster.yaml', text);
+  company.hasDenyRule ||= change === 'deny';
   await judged(scene, async () =>
     succeeded('apply', await company.run(company.admin, 'apply', file, '--yes', ...flags)),
   );
@@ -127,6 +129,7 @@ async function call({ cluster, admin }: Company, method: string, path: string, {
 async function denyThroughApi(scene: AdminScene): Promise<void> {
   const unwelcome = nextUnwelcome();
   await scene.meanwhile();
+  scene.company.hasDenyRule = true;
   await judged(scene, async () => {
     const { status, text } = await call(scene.company, 'PATCH', '/v1/listeners/http?wait=all', {
       body: { deny: [unwelcome] },
@@ -138,7 +141,7 @@ async function denyThroughApi(scene: AdminScene): Promise<void> {
   await expectRefused(scene.company, unwelcome);
 }
 
-/** A script reads the configuration, drops what belongs to one app, and writes the rest back. It may be refused. */
+/** A script reads the configuration, drops what belongs to one app, and writes the rest back. Without `changeApps`, that must be refused. */
 async function removeThroughApi(scene: AdminScene): Promise<void> {
   const { company, busy, options } = scene;
   const app = busy.find(({ site, twin, hasEnded }) => !site.intent.isDeleted && twin === null && !hasEnded);
@@ -147,9 +150,11 @@ async function removeThroughApi(scene: AdminScene): Promise<void> {
   const { revision } = await (await company.cluster.leader()).status();
   const { body } = await call(company, 'GET', '/v1/config');
   const isOthers = (item: unknown): boolean => !JSON.stringify(item).includes(site.name);
-  const config = JSON.parse(JSON.stringify(body.config ?? body), (key, value: unknown) =>
-    Array.isArray(value) && ['routes', 'pools', 'certificates'].includes(key) ? value.filter(isOthers) : value,
-  );
+  const config = JSON.parse(JSON.stringify(body.config ?? body), (key, value: unknown) => {
+    // The keys of `tls.assigned` and `tls.reserved` are hosts and certificates.
+    if (key.includes(site.name)) return undefined;
+    return Array.isArray(value) && ['routes', 'pools', 'certificates'].includes(key) ? value.filter(isOthers) : value;
+  });
   const before = site.intent;
   site.allow({ isDeleted: true, isClosed: false });
   await judged({ ...scene, apps: scene.apps.filter((other) => other !== app) }, async () => {
@@ -157,9 +162,20 @@ async function removeThroughApi(scene: AdminScene): Promise<void> {
     const { status, text } = await call(company, 'PUT', `/v1/config?wait=all${query}`, { body: config, revision });
     site.note(`a script removes the app with PUT /v1/config?wait=all${query}, which gets ${status}`);
     if (status !== 200) site.allow(before);
+    else if (options[0] === 'keep') throw new Broken('isolated', 'PUT /v1/config removes an app without changeApps');
     await app.attempt(() => site.confirm('truthful'));
     return { text };
   });
+}
+
+async function changeSharedPassword(scene: AdminScene): Promise<void> {
+  const { company, apps } = scene;
+  await scene.meanwhile();
+  const password = (company.sharedPassword += 's');
+  for (const site of apps.flatMap(({ sites }) => sites)) if (site.spec.uploads === 'borrowed') site.allow({ password });
+  const file = company.services.file('staff.htpasswd', passwordFile(password));
+  // No team may have to run its pipeline, not even that of an app that the result lists.
+  await judged(scene, async () => void (await company.must('secrets set', SHARED_SECRET, '--file', file)));
 }
 
 async function addDefaultRoute(scene: AdminScene): Promise<void> {
@@ -221,6 +237,8 @@ async function upgrade(scene: AdminScene): Promise<void> {
       await restart(company, node);
     }
     company.code = newCode;
+    // The cluster also finishes by itself, but it refuses `--app` and `secrets allow` until then.
+    await company.must('upgrade finish');
   });
 }
 
@@ -229,6 +247,7 @@ export const ADMIN_PLAYS: Readonly<Record<keyof typeof ADMIN_STEPS, (scene: Admi
   'roll the cluster back': rollBack,
   'deny through the API': denyThroughApi,
   'remove through the API': removeThroughApi,
+  'change the shared password': changeSharedPassword,
   'add a default route': addDefaultRoute,
   block,
   rotate,

@@ -1,6 +1,7 @@
 /** Writes the file of an app as its team would. */
+import { hash } from 'node:crypto';
 import { SERVER_PORT } from './servers.ts';
-import { type Authority, ZONE } from './services.ts';
+import { type Authority, CORPORATE_ZONE, ZONE } from './services.ts';
 import type { Features } from './story.ts';
 
 /** What the file says. */
@@ -23,16 +24,31 @@ export interface Surroundings {
   readonly isPublic: boolean;
 }
 
-export const hostOf = (name: string): string => `${name}.${ZONE}`;
+/** The admin's password file, which several apps use. */
+export const SHARED_SECRET = 'staff';
+/** The wildcard that the cluster file orders, and thereby offers to all apps. */
+export const OFFERED = { name: 'corporate', domain: `*.${CORPORATE_ZONE}` };
+/** The app that owns the certificates that others borrow. */
+export const LENDER = 'agency';
+
+export const nameOf = ({ owner, zone }: Features, number: number): string =>
+  `${owner}-${zone === 'corporate' ? 'corp-' : ''}${String(number).padStart(3, '0')}`;
+export const hostOf = (name: string): string => `${name}.${name.includes('-corp-') ? CORPORATE_ZONE : ZONE}`;
 export const serviceNameOf = (name: string): string => `${name}.servers.internal`;
 export const nextPoolOf = (name: string): string => `${name}-next`;
-export const secretOf = (name: string): string => `${name}-users`;
+export const secretOf = (name: string, { uploads }: Spec): string =>
+  uploads === 'borrowed' ? SHARED_SECRET : `${name}-users`;
+export const passwordFile = (password: string): string => `staff:{SHA}${hash('sha1', password, 'base64')}`;
 
 /** The hosts that visitors use. */
 export const visitedHosts = (name: string, { subdomains }: Spec): string[] =>
   subdomains === 'none' ? [hostOf(name)] : [hostOf(name), `anna.${hostOf(name)}`];
 
 export const authorityOf = ({ certificate, ca }: Spec): Authority => (certificate === 'uploaded' ? 'own' : ca);
+
+/** Whether the main host gets the cluster's wildcard. A file with `acme` asks for its own order. */
+export const getsOffered = ({ zone, certificate, ca }: Spec): boolean =>
+  zone === 'corporate' && certificate === 'ordered' && ca === 'default';
 
 /** None of these limits is reached. */
 const FILTERS: Readonly<Record<Features['filter'], object | null>> = {
@@ -58,7 +74,7 @@ function filtersOf(spec: Spec, around: Surroundings): object[] {
   const { name } = around;
   const login = {
     none: null,
-    basic: { type: 'basic-auth', users: secretOf(name) },
+    basic: { type: 'basic-auth', users: secretOf(name, spec) },
     forward: { type: 'forward-auth', pool: `${name}-login`, path: '/check' },
   }[spec.login];
   const privacy = {

@@ -1,5 +1,6 @@
 /** Plays the steps of one app, together with its twin and with the other team's app on its servers. */
 import type { SeededRandom } from '../harness/random.ts';
+import { nameOf } from './app-file.ts';
 import type { Company } from './company.ts';
 import * as file from './file-steps.ts';
 import * as incident from './incident-steps.ts';
@@ -78,7 +79,7 @@ export class App {
     this.#options = options;
     const log: string[] = [];
     const open = (suffix: string, own: Features, more: { host?: Site; isPlain?: boolean } = {}): Site => {
-      const name = `${own.owner}-${String(number).padStart(3, '0')}${suffix}`;
+      const name = `${nameOf(own, number)}${suffix}`;
       const onBroken = (broken: Broken): void => {
         // A known fault that only a visitor has met leaves the app as it was, so the story can go on.
         if (!this.#report(more.host === undefined ? broken : new Broken('isolated', broken.message))) this.#end();

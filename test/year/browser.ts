@@ -40,7 +40,7 @@ export interface Response {
   /** Null unless the response comes from an application. */
   readonly page: Page | null;
   /** Only for the first response on a connection. */
-  readonly certificate?: { readonly authority: Authority | undefined; readonly serial: string };
+  readonly certificate?: { readonly authority: Authority | undefined; readonly serial: string; readonly names: string };
 }
 
 export const basicAuthorization = (password: string): string => `Basic ${btoa(`staff:${password}`)}`;
@@ -126,9 +126,9 @@ export class Browser {
 
   #certificateOf(socket: Socket): Response['certificate'] {
     if (!(socket instanceof TLSSocket)) return undefined;
-    const { fingerprint256, serialNumber: serial } = socket.getPeerX509Certificate()!;
+    const { fingerprint256, serialNumber: serial, subjectAltName: names = '' } = socket.getPeerX509Certificate()!;
     const authority = issuers.getOrInsertComputed(fingerprint256, () => this.#services.authorities.get(rootOf(socket)));
-    return { authority, serial };
+    return { authority, serial, names };
   }
 
   /** Opens a WebSocket, waits, and returns the reply to a message. */

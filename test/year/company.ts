@@ -3,14 +3,15 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Cluster, type ClusterNode } from '../harness/cluster.ts';
 import { flotillaProcess } from '../harness/process.ts';
+import { OFFERED, passwordFile, SHARED_SECRET } from './app-file.ts';
 import { isOverloaded, niceness, pass, within } from './clock.ts';
 import type { Command } from './coverage.ts';
 import { nodeAddress, SERVERS_NETWORK, SERVICES_ADDRESS } from './network.ts';
 import { DNS_HOOK, PAGER_URL, type Services, ZONE } from './services.ts';
 import { isProxyStarved } from './starvation.ts';
 
-/** A command needs most of its CPU time to start, so commands start one after the other. */
 const NODE_LOG_MAX_LINES = 10;
+/** A command needs most of its CPU time to start, so commands start one after the other. */
 const START_GAP_MS = 150;
 const CALM_WITHIN_MS = 100;
 /** The election and the other effects of a stopped node end within this time. */
@@ -18,6 +19,7 @@ const AFTERMATH_MS = 5_000;
 const REPETITIONS_MAX_COUNT = 3;
 /** A command that hangs ends with exit code 124. */
 const COMMAND_TIMEOUT = '8m';
+export const FIRST_PASSWORD = 'p1';
 
 export interface Result {
   readonly code: number | null;
@@ -44,6 +46,9 @@ export class Company {
   readonly serving = new Map<string, number>();
   /** Teams confirm that their apps may take hosts from it. */
   hasDefaultRoute = false;
+  /** Whether the HTTP listener shuts out an address. */
+  hasDenyRule = false;
+  sharedPassword = FIRST_PASSWORD;
   #disturbedUntilMs = 0;
   #turn: Promise<unknown> = Promise.resolve();
   #tokensCount = 0;
@@ -54,7 +59,7 @@ export class Company {
     this.code = code;
   }
 
-  static async found(services: Services, code: string, nodes: number): Promise<Company> {
+  static async found(services: Services, code: string, nodes: number, password = FIRST_PASSWORD): Promise<Company> {
     const roots = Object.values(services.acme).map(({ caPem }) => caPem);
     const env = {
       FLOTILLA_PORT_OFFSET: '0',
@@ -65,11 +70,17 @@ export class Company {
     const cluster = await Cluster.prepare({ nodes, backends: 0, setup: 'init', code, envOf });
     for (const node of cluster.nodes) node.process.within = niceness();
     const company = new Company(services, cluster, code);
+    company.sharedPassword = password;
+    const { directory } = services.acme.default;
     await cluster.start({
       listeners: [{ name: 'http', port: 80, protocol: 'http' }],
-      secrets: [{ name: 'pager', value: PAGER_URL }],
+      certificates: [{ name: OFFERED.name, acme: { directory, domains: [OFFERED.domain] } }],
+      secrets: [
+        { name: 'pager', value: PAGER_URL },
+        { name: SHARED_SECRET, value: passwordFile(password) },
+      ],
       settings: {
-        acme: { directory: services.acme.default.directory },
+        acme: { directory },
         acmeResolvers: [SERVICES_ADDRESS],
         notify: [{ format: 'json', urlSecret: 'pager' }],
       },
@@ -78,14 +89,9 @@ export class Company {
     return company;
   }
 
-  /** Whether secrets and certificates have recorded owners, which release 0.9.0 lacks. */
-  get hasOwners(): boolean {
-    return this.hasPublicApps;
-  }
-
-  /** Whether apps have the field `public`, which release 0.9.0 lacks. */
-  get hasPublicApps(): boolean {
-    return !readFileSync(join(this.code, 'package.json'), 'utf8').includes('"version": "0.9.');
+  /** Whether the cluster runs release 0.9.0, which has neither recorded owners nor the field `public`. */
+  get isOld(): boolean {
+    return readFileSync(join(this.code, 'package.json'), 'utf8').includes('"version": "0.9.');
   }
 
   get isDisturbed(): boolean {
@@ -181,7 +187,10 @@ export class Company {
     let name = '';
     const create = () =>
       this.run({ token: null, log: [] }, 'tokens create', (name = `token-${++this.#tokensCount}`), ...scope);
-    const { code, stdout, text } = await this.insist(create);
+    let result = await this.insist(create);
+    // On an overloaded machine the command can time out. Each attempt has another name, so a repetition does no harm.
+    if (result.text.includes('UNKNOWN_OUTCOME')) result = await this.insist(create);
+    const { code, stdout, text } = result;
     if (code !== 0) throw new Error(`a token could not be created: ${text}`);
     return { name, token: stdout.trim() };
   }

@@ -4,7 +4,7 @@ import { ADMIN_STEPS, APP_STEPS, type Feature, FEATURES, type Features, NODE_STE
 export const USED_COMMANDS = [
   ...['apply', 'get', 'delete', 'rollback', 'route', 'purge', 'maintenance', 'weight', 'deploy', 'shift', 'block'],
   ...['certs put', 'certs renew', 'secrets set', 'tokens create', 'tokens revoke', 'members remove'],
-  ...['secrets move', 'certs move'],
+  ...['secrets allow', 'upgrade finish'],
   ...['drain', 'undrain', 'may-stop', 'transfer', 'rolling-restart', 'rotate', 'backup', 'restore'],
 ] as const;
 
@@ -35,16 +35,15 @@ export const UNUSED_COMMANDS: Readonly<Record<string, readonly string[]>> = {
     ...['sim', 'bench', 'backend', 'completion', 'man'],
   ],
   'visitors cannot see its effect': ['notify test', 'certs account change-key', 'certs reseal', 'voters', 'lock'],
-  'it only changes what a token may do': ['secrets', 'certs'].flatMap((group) =>
-    ['allow', 'disallow'].map((verb) => `${group} ${verb}`),
-  ),
+  'it only changes what a token may do': ['secrets disallow', 'secrets move', 'certs disallow', 'certs move'],
+  '`certs put --allow` does the same': ['certs allow'],
   'it needs virtual addresses, locations or a provider': [
     ...['steering', 'sites', 'sites drain', 'sites undrain', 'providers list', 'providers remove', 'backend-setup'],
   ],
   'it may lose changes or certificates by design': ['recover', 'certs account deactivate'],
   'it only builds an app, which it applies as `apply` does': ['expose'],
   'it ends a wait early, and the year lets each one run out': ['confirm', 'abort', 'unblock'],
-  'test/tasks/upgrade.test.ts holds an upgrade under traffic': ['upgrade hold', 'upgrade finish'],
+  'test/tasks/upgrade.test.ts holds an upgrade under traffic': ['upgrade hold'],
 };
 
 /** The filters that no file has, with the reason. */

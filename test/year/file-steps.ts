@@ -1,5 +1,6 @@
 /** The steps in which a team changes the file, the secrets or the state of its app. */
-import { hostOf, type Spec } from './app-file.ts';
+import { getsOffered, hostOf, OFFERED, type Spec } from './app-file.ts';
+import type { Response } from './browser.ts';
 import { pass } from './clock.ts';
 import { Broken, type Site, succeeded } from './site.ts';
 import type { Crowd } from './story.ts';
@@ -23,6 +24,10 @@ function edited(site: Site, edit: string): Spec {
 
 export async function create(site: Site): Promise<void> {
   const { company, name, spec, unsoundMs } = site;
+  // A later creation reuses the certificate, and 0.9.0 adds no redirect by itself.
+  const isFirst = site.intents.every(({ isDeleted }) => isDeleted);
+  const isLate =
+    isFirst && spec.record === 'late' && spec.certificate === 'ordered' && !getsOffered(spec) && !company.isOld;
   const needsToken = site.token === null && spec.owner !== 'admin';
   // Only an admin can open a server that another team's app protects with a login.
   if (needsToken && !site.isGuest) await giveToken(site, [name, `${name}-docs`]);
@@ -30,12 +35,52 @@ export async function create(site: Site): Promise<void> {
   // Until `apply` has returned, the app may lack its certificate or a checked backend.
   site.allow({ isDeleted: false, isClosed: false, isSound: false, serial: await site.issue() });
   site.crowd = 'nobody';
-  await site.runPipeline();
+  await (isLate ? applyBeforeRecord(site) : site.runPipeline());
   if (needsToken && site.isGuest) await giveToken(site, [name, `${name}-docs`]);
   await site.confirm('truthful', company.isDisturbed ? RECOVERY_MS : SPREAD_MS);
-  Object.assign(site, { crowd: 'everybody', unsoundMs });
+  // The failed order of a late certificate may still be announced.
+  Object.assign(site, { crowd: 'everybody', ...(!isLate && { unsoundMs }) });
   if (site.guest?.intent.isDeleted === true) await create(site.guest);
 }
+
+const isRedirect = ({ headers }: Response): boolean => headers.location?.startsWith('https://') === true;
+const isPage = ({ status, page }: Response): boolean => status === 200 && page !== null;
+
+/** Applies the file while the CA cannot find the host. Once it can, the cluster must add the redirect without another `apply`. */
+async function applyBeforeRecord(site: Site): Promise<void> {
+  const { company, spec } = site;
+  const host = hostOf(site.name);
+  const becomes = (isWanted: (response: Response) => boolean): Promise<boolean> =>
+    site.until(RECOVERY_MS, async () => (await site.plainResponses()).every(isWanted));
+  site.note(`${host} is not in DNS yet`);
+  company.services.names.set(host, () => []);
+  await site.prepare();
+  const apply = () => site.run('apply', ...site.file(), '--timeout', '2s');
+  let result = await apply();
+  if (result.wasDisturbed && !/^revision \d+/m.test(result.text)) result = await company.insist(apply);
+  if (result.code === 0) throw new Broken('truthful', 'apply exits with 0, although the certificate is not issued');
+  if (result.code !== 1 && !result.wasDisturbed) succeeded('apply', result);
+  const hasRule = spec.login !== 'none' || spec.filter === 'deny' || company.hasDenyRule;
+  if (!(await becomes(hasRule ? isRedirect : isPage)))
+    throw new Broken(
+      'served',
+      `http://${host} ${hasRule ? 'does not redirect' : 'is not served'} while its order is pending`,
+    );
+  site.note(`${host} is in DNS`);
+  company.services.names.delete(host);
+  const isIssued = async (): Promise<boolean> => {
+    await site.must('certs renew', orderOf(site));
+    return site.until(RECOVERY_MS, async () => (await site.serials()).size > 0);
+  };
+  // An attempt that was already running may fail after the first request, and the next one can be minutes away.
+  if (!(await isIssued())) await isIssued();
+  await site.confirm('served', RECOVERY_MS);
+  if (!(await becomes(isRedirect)))
+    throw new Broken('served', `http://${host} does not redirect, although it has a certificate`);
+}
+
+/** The name of the certificate that is ordered for the main host. */
+const orderOf = ({ name }: Site): string => hostOf(name).replaceAll('.', '-');
 
 async function giveToken(site: Site, apps: readonly string[]): Promise<void> {
   const host = hostOf(site.name);
@@ -63,7 +108,6 @@ export async function applySpec(site: Site, spec: Spec): Promise<void> {
 export async function undo(site: Site, previous: Spec, way: string, graceMs: number): Promise<void> {
   site.allow({ spec: { ...previous, certificate: site.spec.certificate, ca: site.spec.ca } });
   site.allow({ spec: previous });
-  await site.claimSecret();
   const result = way === 'rollback' ? await site.run('rollback', '--app', site.name, '--yes') : null;
   // A second rollback would go further back, so a person who does not know whether it has worked applies the file.
   if (result === null || (result.code !== 0 && result.wasDisturbed)) await site.runPipeline('--overwrite');
@@ -106,14 +150,16 @@ export async function mistake(
   };
   site.allow({ spec, isSound: false });
   const options = guard === 'guarded' ? ['--guard', '15s', '--require-healthy'] : [];
-  const { code, stdout } = await site.run('apply', ...site.file(), '--timeout', '15s', ...options);
+  const { code, stdout, text, wasDisturbed } = await site.run('apply', ...site.file(), '--timeout', '15s', ...options);
   const claimsSuccess = code === 0 && (guard === 'guarded' || /^Serving /m.test(stdout));
   const failure = claimsSuccess ? await site.inspect({ ...site.intent, isSound: true }) : null;
   if (failure !== null)
     throw new Broken('truthful', `apply says ${guard === 'guarded' ? 'healthy' : 'Serving'}, but ${failure}`);
   site.crowd = 'everybody';
   await pass(DWELL_MS);
-  await undo(site, previous, way, RECOVERY_MS);
+  // If the file has not been written, a rollback would undo the version before it.
+  const isUnknown = wasDisturbed && !/^revision \d+/m.test(text);
+  await undo(site, previous, isUnknown ? 'revert' : way, RECOVERY_MS);
   withWrongKey.delete(hostOf(site.name));
   return claimsSuccess;
 }
@@ -136,7 +182,6 @@ export async function setClosed(site: Site, isClosed: boolean): Promise<void> {
 
 export async function handOver(site: Site): Promise<void> {
   const previous = site.tokenName;
-  site.hasForeignSecret ||= site.token === null || site.spec.login !== 'basic';
   await giveToken(site, [site.name]);
   if (previous !== null) await site.company.must('tokens revoke', previous);
   await applySpec(site, edited(site, 'label'));
@@ -151,19 +196,29 @@ export async function remove(site: Site): Promise<void> {
 }
 
 export async function changePassword(site: Site): Promise<void> {
-  site.allow({ password: `p${site.intents.length}` });
-  await site.store(site.uploads()[0]!);
+  const password = `p${site.intents.length}`;
+  if (site.spec.uploads === 'borrowed') {
+    await site.mustNot(...site.secretUpload(password));
+    return site.confirm('isolated');
+  }
+  site.allow({ password });
+  await site.store(site.secretUpload());
   await site.confirm('truthful');
 }
 
 export async function renew(site: Site): Promise<void> {
   if (site.spec.certificate === 'uploaded') {
-    site.allow({ serial: await site.issue() });
-    await site.store(site.uploads().at(-1)!);
+    const serial = await site.issue();
+    if (site.spec.uploads === 'borrowed') await site.mustNot(...site.certificateUpload());
+    site.allow({ serial });
+    await site.store(site.certificateUpload());
     return site.confirm('truthful');
   }
   const before = await site.serials();
-  await site.must('certs renew', hostOf(site.name).replaceAll('.', '-'));
+  if (getsOffered(site.spec)) {
+    await site.mustNot('certs renew', OFFERED.name);
+    await site.mustAsAdmin('certs renew', OFFERED.name);
+  } else await site.must('certs renew', orderOf(site));
   const isRenewed = await site.until(RECOVERY_MS, async () => (await site.serials()).isDisjointFrom(before));
   if (!isRenewed) throw new Broken('truthful', 'visitors still get the previous certificate');
 }

@@ -32,6 +32,7 @@ async function observe({ services }: Company, site: Site): Promise<string[]> {
           page?.app,
           page?.release,
           certificate?.authority,
+          certificate?.names,
           ...HEADERS.map((name) => headers[name]),
           [...visitor.cookies.keys()].join(),
         ];
@@ -64,7 +65,7 @@ export async function compareWithFreshCluster(company: Company, apps: readonly A
   await company[Symbol.asyncDispose]();
   if (observed.size === 0) return;
 
-  await using fresh = await Company.found(services, company.code, 1);
+  await using fresh = await Company.found(services, company.code, 1, company.sharedPassword);
   const sites = Array.from(observed.keys(), ({ site }) => site);
   services.withWrongKey.clear();
   mkdirSync(join(services.folder, 'final'));

@@ -54,7 +54,7 @@ async function breakServers(site: Site, kind: string): Promise<void> {
   if (kind === 'certificate') {
     site.allow({ serial: await site.issue(LAST_CERTIFICATE_MS) });
     // On a busy machine, it may have expired before it is stored, which needs a decision.
-    await site.store(site.uploads().at(-1)!, '--change-apps', site.name);
+    await site.store(site.certificateUpload(), '--change-apps', site.name);
     return pass(LAST_CERTIFICATE_MS);
   }
   site.note(`all servers fail: ${kind}`);
@@ -67,7 +67,7 @@ async function breakServers(site: Site, kind: string): Promise<void> {
 async function repairServers(site: Site, kind: string): Promise<void> {
   if (kind === 'certificate') {
     site.allow({ serial: await site.issue() });
-    await site.store(site.uploads().at(-1)!);
+    await site.store(site.certificateUpload());
   }
   site.note('the fault is repaired');
   for (const server of site.servers) await Object.assign(server, { flaw: 'sound' }).start();

@@ -1,5 +1,5 @@
 /** Says what is wrong with a response, given what the people of the company intend. It knows no algorithm of the product. */
-import { authorityOf, type Spec, visitedHosts } from './app-file.ts';
+import { authorityOf, getsOffered, hostOf, OFFERED, type Spec, visitedHosts } from './app-file.ts';
 import type { Response, Visit } from './browser.ts';
 import type { Features, Step } from './story.ts';
 
@@ -77,11 +77,19 @@ function wrongAccess(
   return undefined;
 }
 
-function wrongContent({ spec, ...intent }: Intent, { path, expected, response }: Exchange): string | null {
-  const { page, status, headers, certificate } = response;
-  if (certificate !== undefined && certificate.authority !== authorityOf(spec))
+function wrongCertificate(name: string, { spec, serial }: Intent, { visit, response }: Exchange): string | null {
+  const { certificate } = response;
+  if (certificate === undefined) return null;
+  if (certificate.authority !== authorityOf(spec))
     return `gets a certificate of the CA "${certificate.authority}" instead of "${authorityOf(spec)}"`;
-  if (certificate?.authority === 'own' && certificate.serial !== intent.serial) return 'gets a replaced certificate';
+  if (certificate.authority === 'own' && certificate.serial !== serial) return 'gets a replaced certificate';
+  const isOffered = certificate.names.includes(OFFERED.domain);
+  if (isOffered === (getsOffered(spec) && visit.host === hostOf(name))) return null;
+  return isOffered ? "gets the cluster's wildcard instead of its own order" : "does not get the cluster's wildcard";
+}
+
+function wrongContent({ spec, ...intent }: Intent, { path, expected, response }: Exchange): string | null {
+  const { page, status, headers } = response;
   const isScript = path.startsWith('/assets/');
   if (isScript && intent.isCutover) return null;
   if (!expected.includes(status)) return got(response);
@@ -103,7 +111,8 @@ export function complaint(
 ): string | null {
   const complaints = intents.map((intent) => {
     const access = wrongAccess(names.app, intent, exchange);
-    return access !== undefined ? access : intent.isSound ? wrongContent(intent, exchange) : null;
+    if (access !== undefined) return access;
+    return intent.isSound ? (wrongCertificate(names.app, intent, exchange) ?? wrongContent(intent, exchange)) : null;
   });
   const text =
     foreignContent(names.application, exchange) ??

@@ -14,6 +14,7 @@ import { Pebble } from '../harness/pebble.ts';
 import { SERVICES_ADDRESS } from './network.ts';
 
 export const ZONE = 'example.com';
+export const CORPORATE_ZONE = `corp.${ZONE}`;
 export const DNS_TTL_SECONDS = 5;
 const BASE_URL = `http://${SERVICES_ADDRESS}:9000`;
 const CURL = "curl -fsS --noproxy '*' -X POST";
@@ -34,7 +35,7 @@ export interface Problem {
 export class Services {
   readonly folder = mkdtempSync(join(tmpdir(), 'services-'));
   readonly acme = { default: new Pebble(), staging: new Pebble() };
-  /** The addresses of the names that pools discover. */
+  /** The addresses of the names that pools discover, and of hosts that lack their usual record. */
   readonly names = new Map<string, () => readonly string[]>();
   /** The DNS provider refuses the challenges of these hosts. */
   readonly withWrongKey = new Set<string>();

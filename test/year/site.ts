@@ -1,19 +1,31 @@
 /** One app as the test knows it: its servers, what its team intends, and the first violation of a rule. */
 import { hash, X509Certificate } from 'node:crypto';
-import { appFile, hostOf, secretOf, serviceNameOf, type Spec, visitedHosts } from './app-file.ts';
-import { basicAuthorization, Browser, type Response, type Visitor } from './browser.ts';
+import {
+  appFile,
+  hostOf,
+  LENDER,
+  passwordFile,
+  secretOf,
+  SHARED_SECRET,
+  serviceNameOf,
+  type Spec,
+  visitedHosts,
+} from './app-file.ts';
+import { basicAuthorization, Browser, type Response, type Visit, type Visitor } from './browser.ts';
 import { within } from './clock.ts';
-import { type Company, type Person, type Result, stamp } from './company.ts';
+import { type Company, FIRST_PASSWORD, type Person, type Result, stamp } from './company.ts';
 import type { Command } from './coverage.ts';
 import { visitorAddress } from './network.ts';
 import { complaint, type Intent, type Rule } from './rules.ts';
 import { Application, Server } from './servers.ts';
-import { DNS_TTL_SECONDS, type Problem } from './services.ts';
+import { DNS_TTL_SECONDS, type Problem, ZONE } from './services.ts';
 import type { Crowd, Features } from './story.ts';
 
 const [PATIENCE_MS, PATIENCE_IN_OUTAGE_MS] = [30_000, 6_000];
 const CALM = { isSound: true, movesSessions: false, isCutover: false };
 const INSPECTOR = 900;
+
+type Upload = [Command, ...string[]];
 
 /** Ends the story of an app. */
 export class Broken extends Error {
@@ -48,8 +60,6 @@ export class Site implements Person {
   guest: Site | null = null;
   token: string | null = null;
   tokenName: string | null = null;
-  /** True if the secret for the login may be the admin's or a former team's, once the app does not use it. */
-  hasForeignSecret = false;
   isBroken = false;
   crowd: Crowd = 'everybody';
   /** Whatever the rules excuse, these count what people have got. */
@@ -66,6 +76,8 @@ export class Site implements Person {
   readonly #options: SiteOptions;
   readonly #ownServers: Server[] = [];
   #upload: readonly string[] = [];
+  /** What the admin has let this app use: the shared secret, and the serial number of the lender's certificate. */
+  readonly #lent = new Set<string>();
 
   constructor(company: Company, options: SiteOptions) {
     const { name, features, host } = options;
@@ -83,8 +95,9 @@ export class Site implements Person {
       ca: 'default',
       backends: this.servers.map(({ address }) => address),
     };
+    const password = features.uploads === 'borrowed' ? company.sharedPassword : FIRST_PASSWORD;
     this.intents = [
-      { ...CALM, spec, isDeleted: true, isClosed: false, password: 'p1', serial: '', release: 'r1', edition: 1 },
+      { ...CALM, spec, isDeleted: true, isClosed: false, password, serial: '', release: 'r1', edition: 1 },
     ];
     if (host === undefined) this.application.isPassword = (sent) => sent === basicAuthorization(this.intent.password);
     company.services.names.set(serviceNameOf(name), () => this.#resolve());
@@ -181,10 +194,17 @@ export class Site implements Person {
     return new Set((await Promise.all(serials)).flat());
   }
 
-  browser(
-    visitor: Visitor,
-    visit: { node: string; host: string; password: string | null; acceptsAnyCertificate?: boolean },
-  ): Browser {
+  /** Returns what a stranger gets from each node for the main host over plain HTTP. */
+  plainResponses(): Promise<Response[]> {
+    const responses = this.company.serving.keys().map(async (node) => {
+      const visitor = { address: visitorAddress(INSPECTOR), cookies: new Map(), user: null };
+      using browser = this.browser(visitor, { node, host: hostOf(this.name), password: null, isSecure: false });
+      return await browser.send('GET', '/cart');
+    });
+    return Promise.all(responses);
+  }
+
+  browser(visitor: Visitor, visit: Pick<Visit, 'node' | 'host' | 'password'> & Partial<Visit>): Browser {
     const patienceMs = this.intent.isSound ? PATIENCE_MS : PATIENCE_IN_OUTAGE_MS;
     return new Browser(this.company.services, {
       visitor,
@@ -252,6 +272,21 @@ export class Site implements Person {
     return succeeded(command, await this.company.insist(() => this.run(command, ...args)));
   }
 
+  /** Runs a command that the manual allows only to the admin. It appears in the log of this app. */
+  async mustAsAdmin(command: Command, ...args: string[]): Promise<Result> {
+    const run = () => this.company.run({ token: null, log: this.log }, command, ...args);
+    return succeeded(command, await this.company.insist(run));
+  }
+
+  /** Runs a command on an item of another owner, which the token of a team must not change. */
+  async mustNot(command: Command, ...args: string[]): Promise<void> {
+    if (this.token === null) return;
+    const { code, text, wasDisturbed } = await this.run(command, ...args);
+    // A team does not even see a certificate that the cluster merely offers.
+    if (code === 0 || !(wasDisturbed || /FORBIDDEN|there is no certificate named/.test(text)))
+      throw new Broken('isolated', `${command} exits with ${code}, and has not refused an item of another owner`);
+  }
+
   document(spec = this.spec): object {
     return appFile(spec, {
       name: this.name,
@@ -259,7 +294,7 @@ export class Site implements Person {
       nextServers: this.nextServers.map(({ address }) => address),
       stagingDirectory: this.company.services.acme.staging.directory,
       isPlain: this.#options.isPlain === true,
-      isPublic: this.isGuest && this.company.hasPublicApps,
+      isPublic: this.isGuest && !this.company.isOld,
     });
   }
 
@@ -277,7 +312,9 @@ export class Site implements Person {
     const { services } = this.company;
     const host = hostOf(this.name);
     const notAfter = lifetimeMs === undefined ? undefined : new Date(Date.now() + lifetimeMs);
-    const { certPem, keyPem } = await services.ownAuthority.issue(host, [host, `*.${host}`], notAfter);
+    // The lender's certificate also has the names of most other apps, which must not get it. In 0.9.0 they would.
+    const others = this.spec.uploads === 'borrowed' && !this.company.isOld ? [`*.${ZONE}`] : [];
+    const { certPem, keyPem } = await services.ownAuthority.issue(host, [host, `*.${host}`, ...others], notAfter);
     this.#upload = [
       services.file(`${this.name}.pem`, `${certPem}\n${services.ownAuthority.certPem}`),
       services.file(`${this.name}.key`, keyPem),
@@ -285,39 +322,54 @@ export class Site implements Person {
     return new X509Certificate(certPem).serialNumber;
   }
 
-  /** Returns the commands that store the secret and the certificate that a file needs. */
-  uploads(spec = this.spec): [Command, ...string[]][] {
-    const users = this.company.services.file(
-      `${this.name}.htpasswd`,
-      `staff:{SHA}${hash('sha1', this.intent.password, 'base64')}`,
-    );
-    const secret: [Command, ...string[]] = ['secrets set', secretOf(this.name), '--file', users];
-    const certificate: [Command, ...string[]] = ['certs put', this.name, ...this.#upload];
-    return [...(spec.login === 'basic' ? [secret] : []), ...(spec.certificate === 'uploaded' ? [certificate] : [])];
+  /** Returns the command that stores the app's password file. */
+  secretUpload(password = this.intent.password): Upload {
+    const users = this.company.services.file(`${this.name}.htpasswd`, passwordFile(password));
+    return ['secrets set', secretOf(this.name, this.spec), '--file', users];
   }
 
-  /** Runs one of `uploads`, and follows the advice if it is refused because of its owner. */
-  async store(upload: [Command, ...string[]], ...options: string[]): Promise<void> {
-    const [command, name = '', ...args] = [...upload, ...options];
-    const result = await this.company.insist(() => this.run(command, name, ...args));
-    if (result.text.includes('this token has several apps')) args.push('--app', this.name);
-    else if (!result.text.includes('belongs to somebody else')) return void succeeded(command, result);
-    else if (!this.company.hasOwners) await this.company.must('delete', 'secret', name);
-    else if (command === 'certs put') await this.company.must('certs move', name, '--app', this.name);
-    else await this.company.must('secrets move', name, '--app', this.name);
-    await this.must(command, name, ...args);
+  /** Returns the command that stores the certificate that was issued last. */
+  certificateUpload(): Upload {
+    return ['certs put', this.name, ...this.#upload];
   }
 
-  /** A rollback can need a secret that the admin or a former team has stored. */
-  async claimSecret(): Promise<void> {
-    if (this.hasForeignSecret && this.spec.login === 'basic') await this.store(this.uploads()[0]!);
-    this.hasForeignSecret &&= this.spec.login !== 'basic';
+  /** Returns the commands that store what the file needs, except for the shared secret. */
+  uploads(): Upload[] {
+    const { login, uploads, certificate } = this.spec;
+    const secrets = login === 'basic' && uploads === 'own' ? [this.secretUpload()] : [];
+    return [...secrets, ...(certificate === 'uploaded' ? [this.certificateUpload()] : [])];
+  }
+
+  /** Runs one of `uploads` as the owner of the item. */
+  async store([command, ...args]: Upload, ...options: string[]): Promise<void> {
+    const { name, spec, company } = this;
+    if (spec.uploads === 'borrowed') {
+      const owners = company.isOld ? [] : ['--app', LENDER, '--allow', name];
+      await this.mustAsAdmin(command, ...args, ...owners, ...options);
+      this.#lent.add(this.intent.serial);
+      return;
+    }
+    // The token for `team-*` does not imply the name of an app that has yet to be created.
+    const needsApp = spec.owner === 'team' && this.tokenName === null && !company.isOld;
+    await this.must(command, ...args, ...(needsApp ? ['--app', name] : []), ...options);
+  }
+
+  /** Stores what the file needs. The admin allows each borrowed item only once, because a permission must last. */
+  async prepare(): Promise<void> {
+    const { uploads, login } = this.spec;
+    for (const upload of this.#lent.has(this.intent.serial) ? [] : this.uploads()) await this.store(upload);
+    if (uploads === 'own' || login !== 'basic' || this.#lent.has(SHARED_SECRET)) return;
+    if (!this.company.isOld) await this.mustAsAdmin('secrets allow', SHARED_SECRET, this.name);
+    this.#lent.add(SHARED_SECRET);
   }
 
   /** Does what the team's pipeline does after each commit. */
   async runPipeline(...options: string[]): Promise<void> {
-    for (const upload of this.uploads()) await this.store(upload);
-    await this.must('apply', ...this.file(), '--timeout', '60s', ...options);
+    await this.prepare();
+    const args = [...this.file(), '--timeout', '60s', ...options];
+    // In 0.9.0, a team can use an admin's item only after the admin has applied a file that names it.
+    if (this.company.isOld && this.spec.uploads === 'borrowed') await this.mustAsAdmin('apply', ...args);
+    else await this.must('apply', ...args);
   }
 }
 

@@ -5,6 +5,12 @@ import { SeededRandom } from '../harness/random.ts';
 export const FEATURES = {
   owner: ['admin', 'team', 'pipeline'],
   certificate: ['none', 'ordered', 'ordered', 'uploaded'],
+  /** The cluster offers a certificate for the names directly below the corporate zone. */
+  zone: ['public', 'public', 'public', 'corporate'],
+  /** Whether the host is in DNS when its app is first applied. If not, its certificate is issued after `apply` has ended. */
+  record: ['ready', 'ready', 'late'],
+  /** An app that borrows uses the admin's password file, and an uploaded certificate that another app owns. */
+  uploads: ['own', 'own', 'borrowed'],
   subdomains: ['none', 'listed', 'wildcard'],
   cache: ['none', 'none', 'default', 'lifetime', 'ignoring', 'trusting'],
   framework: ['plain', 'next', 'express', 'django', 'careless'],
@@ -151,6 +157,7 @@ export const ADMIN_STEPS = {
   'roll the cluster back': { seconds: 10, weight: 3 },
   'deny through the API': { seconds: 3 },
   'remove through the API': { seconds: 5, options: [['keep', 'replace']] },
+  'change the shared password': { seconds: 3, weight: 2 },
   'add a default route': { seconds: 3 },
   block: { seconds: 3 },
   rotate: { seconds: 25 },
