@@ -16,6 +16,7 @@ const START_GAP_MS = 150;
 const CALM_WITHIN_MS = 100;
 /** The election and the other effects of a stopped node end within this time. */
 const AFTERMATH_MS = 5_000;
+const READY_WITHIN_MS = 90_000;
 const REPETITIONS_MAX_COUNT = 3;
 /** A command that hangs ends with exit code 124. */
 const COMMAND_TIMEOUT = '8m';
@@ -114,7 +115,8 @@ export class Company {
   }
 
   async admit(node: ClusterNode): Promise<void> {
-    await node.waitReady();
+    if (!(await within(READY_WITHIN_MS, () => node.isReady().catch(() => false))))
+      throw new Error(`${node.id} does not become ready:\n${this.logOf(node.id)}`);
     this.serving.set(node.id, performance.now());
     this.#directValidations();
   }
