@@ -4,10 +4,11 @@ import type { ReadonlyState } from '../../../state-machine/index.ts';
 import { poolReferences, type Reference, routeReferences } from '../../configuration/state/index.ts';
 import { joinPath } from '../input/file-paths.ts';
 import { refuseConflicts } from '../planning/batch.ts';
-import type { Target, Wish } from '../planning/target.ts';
+import type { Options, Target, Wish } from '../planning/target.ts';
 import type { AppRecord } from '../state/commands.ts';
 import { storesItemOwners } from '../state/item-owners.ts';
 import { isRestrictedSince } from '../state/restored-items.ts';
+import { isForNewTeam } from './new-team.ts';
 import { ownerRowOf } from './owner-of.ts';
 
 /**
@@ -17,18 +18,23 @@ import { ownerRowOf } from './owner-of.ts';
 export function withOwnership(
   state: ReadonlyState,
   records: readonly AppRecord[],
-  wishes: readonly Wish[],
-  targets: readonly Target[],
+  { wishes, targets }: { readonly wishes: readonly Wish[]; readonly targets: readonly Target[] },
+  options: Options,
 ): readonly AppRecord[] {
   if (!storesItemOwners(state)) return records;
-  const additions = new Map<string, Pick<AppRecord, 'uses' | 'renamedFrom'>>();
+  const additions = new Map<string, Pick<AppRecord, 'uses' | 'renamedFrom' | 'startsOver'>>();
   for (const [at, wish] of wishes.entries()) {
     const { app } = wish.app;
     const previous = targets[at]?.previous?.name ?? app;
-    const needed = lackingPermissions(state, wish, previous);
+    const startsOver = isForNewTeam(state, wish, options);
+    const needed = namedItems(wish).filter(({ key }) => startsOver || !isPermitted(state, key, previous));
     if (wish.restores !== undefined) refuseWithdrawn(state, wish, needed);
     const uses = [...new Set(needed.map(({ key }) => key))];
-    additions.set(app, { ...(uses.length > 0 && { uses }), ...(previous !== app && { renamedFrom: previous }) });
+    additions.set(app, {
+      ...(uses.length > 0 && { uses }),
+      ...(previous !== app && { renamedFrom: previous }),
+      ...(startsOver && { startsOver }),
+    });
   }
   return records.map((record) => ({ ...record, ...additions.get(record.name) }));
 }
@@ -43,13 +49,15 @@ function referencesOf({ references, pastEdits }: Wish): Reference[] {
   ];
 }
 
-function lackingPermissions(state: ReadonlyState, wish: Wish, app: string) {
-  return referencesOf(wish).flatMap(({ list, name, path }) => {
-    const key = `${KIND_OF[list]}/${name}`;
-    const { app: owner, team, allowed } = ownerRowOf(state, key);
-    const isOwn = state.appClaims.get(key) === app || (owner === app && team === undefined);
-    return list === 'pools' || isOwn || allowed.some((each) => each.app === app) ? [] : { key, path };
-  });
+const namedItems = (wish: Wish) =>
+  referencesOf(wish).flatMap(({ list, name, path }) =>
+    list === 'pools' ? [] : { key: `${KIND_OF[list]}/${name}`, path },
+  );
+
+function isPermitted(state: ReadonlyState, key: string, app: string): boolean {
+  const { app: owner, team, allowed } = ownerRowOf(state, key);
+  const isOwn = state.appClaims.get(key) === app || (owner === app && team === undefined);
+  return isOwn || allowed.some((each) => each.app === app);
 }
 
 /** Nobody reads the file that a rollback restores, so it must not get what has been taken from the app since. */

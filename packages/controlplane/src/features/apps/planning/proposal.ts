@@ -14,6 +14,7 @@ import { addedLoginsOfApp } from './logins.ts';
 import type { MaintenanceFilter } from '../resources/maintenance.ts';
 import { mistakesOf } from '../input/mistakes.ts';
 import { invalidApps } from '../input/parse.ts';
+import { inheritanceWarnings } from '../owners/new-team.ts';
 import { withOwnership } from '../owners/records.ts';
 import { planApp, planDeletion, planMaintenance } from './plan-app.ts';
 import { checkNames, reviewTargets } from './review.ts';
@@ -69,8 +70,9 @@ export function proposeApps(state: ReadonlyState, wishes: readonly Wish[], optio
   const proposal = proposalOf(state, batch.routes, targets, options);
   const review = { batch, ownerOf, ...previewDelta(state, proposal.delta) };
   const found = [...reviewTargets(review, targets), ...mistakesOf(review, targets).map(rewordMessage)];
-  const records = withOwnership(state, proposal.records, wishes, targets);
-  return { ...proposal, records, warnings: [...proposal.warnings, ...found, ...batch.spared] };
+  const records = withOwnership(state, proposal.records, { wishes, targets }, options);
+  const inherited = wishes.flatMap((wish) => inheritanceWarnings(state, wish, options));
+  return { ...proposal, records, warnings: [...proposal.warnings, ...found, ...batch.spared, ...inherited] };
 }
 
 export function proposeDeletion(state: ReadonlyState, name: string, options: Options): Proposal {

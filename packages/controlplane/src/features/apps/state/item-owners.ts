@@ -12,16 +12,19 @@ import type { ItemOwnerRow } from './owner-tables.ts';
 
 export const STORED_LISTS = ['secrets', 'certificates'] as const;
 
-/** What an item without a row has. */
+/** The owner and the permissions of a secret or certificate that has no row in `itemOwners`. */
 export const OF_CLUSTER: ItemOwnerRow = { app: null, allowed: [], movedIndex: 0 };
 
 export const storesItemOwners = (state: ReadonlyState): boolean => clusterLevel(state) >= LEVEL_OF.itemOwners;
 
-/** Whether an app got an item or a permission at `index`, and has been deleted since. */
+/** Whether the app is deleted, and the log index `index` precedes its deletion. */
 export const isBeforeDeletion = ({ apps }: ReadonlyState, app: string | null, index: number): boolean =>
   index < (apps.get(app ?? '')?.removedRevision ?? 0);
 
-/** An app that is named after its deletion is the next app of that name, so that counts as a move too. */
+/**
+ * Gives an item to an app, or to the cluster. If its owner is a deleted app, giving it to that name again also counts as a
+ * move: the item then belongs to the next app with the name, even if that one starts afresh.
+ */
 function withOwner(state: ReadonlyState, row: ItemOwnerRow, app: string | null, index: number): ItemOwnerRow {
   if (row.app === app && row.team === undefined && !isBeforeDeletion(state, app, row.movedIndex)) return row;
   const { team: _team, renamed: _renamed, ...rest } = row;
@@ -83,7 +86,10 @@ function changeAndAudit(context: Context, item: Pick<ResourcePut, 'kind' | 'name
   return true;
 }
 
-/** Allows an app the items that its applied file names. An item that still waits for an app of its team becomes the app's. */
+/**
+ * Allows an app the items that its applied file names. If the app's team stored an item before owners were recorded, and no
+ * app has used it yet, the app becomes its owner.
+ */
 export function recordUses({ state, index }: Context, app: string, keys: readonly string[]): void {
   for (const key of keys) {
     const stored = state.itemOwners.get(key);
