@@ -1,11 +1,12 @@
 /** Writes a whole document. The apps that it lacks stay with `keep=apps`, and are removed only if `changeApps` names them. */
-import { type AffectedApp, type ErrorDetail, FlotillaError } from '@flotilla/shared';
+import { type AffectedApp, type ErrorDetail, FlotillaError, LEVEL_OF } from '@flotilla/shared';
 import { withoutOwned } from '@flotilla/shared/apps';
 import { compact, ConfigSchema, ERRORS_MAX_COUNT } from '@flotilla/shared/schema';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { conditions, createsOnly, type WriteParameters } from '../../api/exchange.ts';
 import { hasLargeBody } from '../../api/long-work.ts';
 import type { Draft } from '../../host/cluster-host.ts';
+import { callHooks, clusterLevel, type ReadonlyState } from '../../state-machine/index.ts';
 import { refuseLargeInput } from './admission.ts';
 import { canonicalConfig } from './canonical.ts';
 import { withDefaults } from './current-defaults.ts';
@@ -13,7 +14,7 @@ import { withLocatedDetails } from './examine.ts';
 import { type AppKeeper, keepCurrentValues } from './keep.ts';
 import { packInput } from './packed-input.ts';
 import type { Kept } from './state/commands.ts';
-import { APP_CHANGED } from './state/config-commands.ts';
+import { APP_CHANGED, planConfigCommand } from './state/config-commands.ts';
 import { keepCurrent, NO_INTENT } from './state/keep-current.ts';
 import { readRollback } from './state/rollback.ts';
 import type { Input } from './state/tables.ts';
@@ -232,6 +233,17 @@ async function keptUnasked(context: DocumentContext, { revision, keep: words = [
   return kept.slice(0, ERRORS_MAX_COUNT).map((path): ErrorDetail => ({ path, message }));
 }
 
+/** The state machine takes a partial rollback for a new document, so it does not check whose secrets that restores or sends. */
+function refuseRestoration(state: ReadonlyState, document: unknown, revision: number): void {
+  if (clusterLevel(state) < LEVEL_OF.itemOwners) return;
+  const planned = planConfigCommand(state, { v: 1, type: 'config.replace', document });
+  const error = planned.ok && callHooks(state, 'restoreError', state, planned.plan, revision + 1).find(Boolean);
+  if (error)
+    throw new FlotillaError('CONFLICT', error, {
+      hint: 'Nothing was changed. Choose a later revision, omit --exact if you gave it, or apply a cluster file.',
+    });
+}
+
 async function restore(exchange: Exchange, { revision, keep: words, exact }: Rollback): Promise<WriteResult> {
   const { context, request } = exchange;
   const host = context.host();
@@ -246,6 +258,7 @@ async function restore(exchange: Exchange, { revision, keep: words, exact }: Rol
     if (keeper !== undefined && words?.includes('apps')) {
       const part = withoutOwned(config, keeper.ownedSince(state, revision));
       const { document, ifApps } = keeper.keepApps(state, compact(ConfigSchema, part));
+      refuseRestoration(state, document, revision);
       // The log has no command for a partial rollback, so the history records a replacement.
       return write(exchange, { type: 'config.replace', isRollback: true, document, ifApps });
     }
