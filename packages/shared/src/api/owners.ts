@@ -11,7 +11,7 @@ const OwnedItemSchema = object({
     name: optional(string('The name of the app or the provider.')),
   }),
   allowedApps: strings('The other apps that may use it.'),
-  usingApps: strings('The apps that name it.'),
+  usingApps: strings('The apps that name it, or whose hosts get the certificate.'),
   otherUsers: strings('What names it outside of apps, such as `pool db`.'),
 });
 

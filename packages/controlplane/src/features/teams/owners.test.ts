@@ -2,6 +2,7 @@
 import { freePorts } from '@flotilla/shared/testing';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { TestCluster, TestNode } from '../../testing/index.ts';
+import { certificateOf } from '../apps/testing/samples.ts';
 import { ADMIN, type Call, callAs, createToken, must, startSecured } from '../tokens/testing/teams.ts';
 
 const passwordOf = (user: string) => ({ value: `${user}:{SHA}${'x'.repeat(27)}=` });
@@ -125,6 +126,23 @@ it('gives a token that is newer than the deletion of an app neither its secrets 
   expect((await ownerOf('forum-key')).owner).toEqual({ kind: 'cluster' });
 });
 
+it("gives a newer token nothing of a deleted app if an admin applies the new team's file", async () => {
+  const first = await teamOf('store');
+  await must(store(first, 'store-users'));
+  const { revision } = await must(apply(first, 'store', login('store-users')));
+  await must(first('DELETE', '/v1/apps/store'));
+  const next = await teamOf('store');
+  const created = await must(apply(admin, 'store'));
+  expect(await statusOf(apply(next, 'store', login('store-users')))).toBe(403);
+  await must(apply(next, 'store'));
+  expect((await must(next('GET', '/v1/config/history?app=store'))).items).toMatchObject([
+    { revision: created.revision },
+  ]);
+  expect(await statusOf(next('POST', '/v1/apps/store/rollback', { revision }))).toBe(404);
+  await next('POST', '/v1/apps/store/rollback');
+  expect(await ownerOf('store-users')).toMatchObject({ owner: { kind: 'cluster' }, allowedApps: [], usingApps: [] });
+});
+
 it('refuses a password file without a valid line, and warns only its author of an ignored one', async () => {
   const team = await teamOf('club');
   await must(store(team, 'club'));
@@ -177,4 +195,33 @@ it("prunes only the team's own apps of a set, and with sameAuthor only those tha
   );
   expect(pruned.apps).toMatchObject([{ change: 'unchanged' }, { name: 'foreign', change: 'deleted' }]);
   expect(JSON.stringify(pruned.warnings)).toContain('app own-new of set sites is not pruned');
+});
+
+it("neither restores a previous owner's value nor sends a moved secret in a rollback that keeps the apps", async () => {
+  await must(store(admin, 'moved?app=former'));
+  const { revision } = await must(admin('PUT', '/v1/pools/cache', { backends: [], ...sending('moved') }));
+  const { revision: withoutPool } = await must(admin('DELETE', '/v1/pools/cache'));
+  await must(admin('PATCH', '/v1/owners/secret/moved', { app: null }));
+  await must(store(admin, 'moved', 'bob'));
+  const rollBack = (fields: object) => admin('POST', '/v1/config/rollback', { keep: ['apps'], ...fields });
+  expect((await rollBack({ revision: withoutPool, exact: true })).text).toContain('the value of its previous owner');
+  expect((await rollBack({ revision })).text).toContain('a server would get the secret moved');
+  await must(rollBack({ revision: withoutPool }));
+});
+
+it('shows a team only the certificates that its hosts get, and lists the apps that keep one from being deleted', async () => {
+  const [team, httpsPort] = [await teamOf('diary'), (await freePorts(1))[0]!];
+  const secure = (host: string) => ({ hosts: [host], plainHttp: false, httpsPort });
+  await must(admin('PUT', '/v1/certificates/offer', await certificateOf('offer', '*.wide.test')));
+  await must(
+    admin('PUT', '/v1/listeners/tls', { port: httpsPort, protocol: 'https', tls: { certificates: ['offer'] } }),
+  );
+  const certificates = [await certificateOf('foreign', '*.wide.test')];
+  await must(apply(admin, 'lender', { ...secure('lender.wide.test'), certificates }));
+  await must(apply(team, 'diary', secure('diary.wide.test')));
+  expect((await must(team('GET', '/v1/certificate-status'))).items).toMatchObject([{ name: 'offer' }]);
+  expect((await admin('DELETE', '/v1/certificates/offer')).body.error.details).toMatchObject([{ path: 'app diary' }]);
+  await must(admin('PUT', '/v1/pools/private', { backends: [], upstream: { tls: { clientCertificate: 'offer' } } }));
+  const [{ usedBy }] = (await must(team('GET', '/v1/certificate-status'))).items;
+  expect(usedBy).toEqual([{ kind: 'listener', name: 'tls' }]);
 });

@@ -2,6 +2,7 @@
 import {
   type ApiResponse,
   type AppDryRunResponse,
+  type CertificateStatus,
   type ConfigDiff,
   type Config,
   type ErrorDetail,
@@ -13,7 +14,7 @@ import {
   type TopologyListener,
   type Usage,
 } from '@flotilla/shared';
-import { covers, servesHttp, siteOf } from '@flotilla/shared/apps';
+import { servesHttp, siteOf } from '@flotilla/shared/apps';
 import type { Holdings, ItemKind } from '../apps/index.ts';
 import { compiledRoute } from '../configuration/state/index.ts';
 import { isOwnGuard } from './checks.ts';
@@ -48,12 +49,18 @@ export function owners(body: ApiResponse<'GET /v1/owners'>, { own }: Call): type
 
 /** An app can also depend on a certificate of the cluster, such as a wildcard. */
 function concernsApps(own: Holdings, name: string): boolean {
-  const row = own.state.certificates.get(name);
-  if (own.sees('certificate', name) || row === undefined) return row !== undefined;
-  return own.namesOf('host').some((host) => covers(row, host));
+  return own.state.certificates.has(name) && (own.sees('certificate', name) || own.getsCertificate(name));
 }
 
-export const certificateStatus = only<{ readonly name: string }>(({ name }, { own }) => concernsApps(own, name));
+/** The users of a shared certificate, such as a CA, include the pools, orders and listeners of other apps. */
+export function certificateStatus(body: ApiResponse<'GET /v1/certificate-status'>, { own }: Call): typeof body {
+  const isShown = ({ kind, name }: CertificateStatus['usedBy'][number]): boolean => {
+    if (kind === 'listener') return mayUseListener(own, name);
+    return kind === 'pool' ? own.has(kind, name) : concernsApps(own, name);
+  };
+  const items = body.items.filter(({ name }) => concernsApps(own, name));
+  return { ...body, items: items.map((item) => ({ ...item, usedBy: item.usedBy.filter(isShown) })) };
+}
 
 export const status = (body: NodeStatus, { own }: Call): NodeStatus => ({
   ...body,
@@ -227,7 +234,10 @@ const SUBJECTS: Partial<Record<ProblemCode, ItemKind | 'app' | 'listener' | 'gua
   'address-conflict': 'cluster',
 };
 
-const ownsListener = (own: Holdings, name: string): boolean => own.hasApp(own.state.appClaims.get(`listener/${name}`));
+function mayUseListener(own: Holdings, name: string): boolean {
+  const app = own.state.appClaims.get(`listener/${name}`);
+  return app === undefined || own.hasApp(app);
+}
 
 function isOwnProblem({ code, subject }: { readonly code: string; readonly subject: string }, { own }: Call): boolean {
   const kind = Object.hasOwn(SUBJECTS, code) ? SUBJECTS[code as ProblemCode] : undefined;
@@ -235,7 +245,7 @@ function isOwnProblem({ code, subject }: { readonly code: string; readonly subje
   if (kind === 'guard') return isOwnGuard(own, own.state.guards.get(subject)) || own.hasRevision(Number(subject));
   if (kind === 'certificate') return concernsApps(own, subject);
   if (kind === 'app') return own.hasApp(/^app\/(.+)/.exec(subject)?.[1]);
-  if (kind === 'listener') return !own.state.appClaims.has(`listener/${subject}`) || ownsListener(own, subject);
+  if (kind === 'listener') return mayUseListener(own, subject);
   if (kind === 'token') return own.hasToken(subject);
   return own.has(kind, subject.split('/')[0] ?? '');
 }

@@ -23,8 +23,8 @@ export async function checkItemWrite(host: ClusterHost, draft: Draft): Promise<v
   if (apps.length === 0) return;
   const users = [...apps.map((app) => `app ${app}`), ...others].slice(0, ERRORS_MAX_COUNT);
   throw new FlotillaError('CONFLICT', `${draft.kind} ${draft.name} is in use`, {
-    details: users.map((path) => ({ path, message: 'names it' })),
-    hint: 'Nothing was changed. Take it out of those first.',
+    details: users.map((path) => ({ path, message: 'uses it' })),
+    hint: 'Nothing was changed. Take it out of those first, or out of the cluster file that offers it.',
   });
 }
 
@@ -41,7 +41,7 @@ export function checkOwnership(state: ReadonlyState, { kind, name }: Item, { app
     throw new FlotillaError('CONFLICT', `${kind} ${name} is part of app ${lister}`, {
       hint: 'Nothing was changed. To move it, apply the files of both apps at once.',
     });
-  const user = disallow.length > 0 && userFinder(state)(key).apps.find((each) => disallow.includes(each));
+  const user = disallow.length > 0 && userFinder(state)(key).namingApps.find((each) => disallow.includes(each));
   if (user)
     throw new FlotillaError('CONFLICT', `app ${user} uses the ${kind} ${name}`, {
       hint: 'Nothing was changed. Take it out of the file of the app first.',

@@ -5,7 +5,7 @@ import type { OwnerChange } from '../../configuration/state/index.ts';
 import { historyOfApp } from '../resources/version-line.ts';
 import { Holdings } from '../scope/holdings.ts';
 import { AppLog } from '../testing/app-log.ts';
-import { appOf, certificateOf, refusalOf } from '../testing/samples.ts';
+import { ACME, appOf, certificateOf, refusalOf, warningsOf } from '../testing/samples.ts';
 import { listOwnedItems } from './list.ts';
 
 const guard = { watchMs: 60_000 };
@@ -119,6 +119,63 @@ it('moves secrets, permissions and the history to the new name of an app, and ba
   expect(historyOfApp(log.state, 'store').map((each) => each.revision)).toEqual([renaming.revision, revision]);
   abort(log, renaming);
   expect(ownersIn(log)['own']).toBe('shop');
+});
+
+describe('after the deletion of an app', () => {
+  const scope = { apps: ['shop'], hosts: ['*'], backends: [] };
+  const createToken = (log: AppLog, name: string) =>
+    log.must({ type: 'token.create', name, hash: '0'.repeat(64), role: null, scope, expiresAt: null });
+
+  function start() {
+    const log = new AppLog();
+    createToken(log, 'old');
+    for (const name of ['named', 'other']) store(log, name, 'one', of('shop'));
+    store(log, 'lent', 'one', { ownership: { allow: ['shop'] } });
+    log.apply(appOf('shop'));
+    log.delete('shop');
+    log.wait(1_000);
+    return log;
+  }
+
+  it.for([
+    ['a newer token', (log: AppLog) => createToken(log, 'new')],
+    ['no token left', (log: AppLog) => log.must({ type: 'token.revoke', name: 'old' })],
+  ] as const)("starts afresh with an admin's file if the app has %s, but not with a rollback", ([, changeTeam]) => {
+    const [log, restored] = [start(), start()];
+    for (const each of [log, restored]) changeTeam(each);
+    store(log, 'fresh', 'one', of('shop'));
+    const result = log.apply(appOf('shop', login('named')));
+    expect(warningsOf(result)).toContain('the secret named of the deleted app shop goes to the cluster');
+    expect(ownersIn(log)).toEqual({ named: 'cluster + shop', other: 'cluster', lent: 'cluster', fresh: 'shop' });
+    expect(log.state.apps.get('shop')?.versions).toMatchObject([{ revision: result.revision }]);
+    restored.rollBack('shop');
+    expect(ownersIn(restored)).toEqual({ named: 'shop', other: 'shop', lent: 'cluster + shop' });
+  });
+
+  it("continues the app with an admin's file if its tokens are the same", () => {
+    const log = start();
+    expect(warningsOf(log.apply(appOf('shop')))).toContain('the secret other of the deleted app shop returns to it');
+    expect(ownersIn(log)).toEqual({ named: 'shop', other: 'shop', lent: 'cluster + shop' });
+  });
+});
+
+it('counts each app that gets a certificate as its user, and shows a team no other certificate for its hosts', async () => {
+  const log = new AppLog();
+  const [offered, wide] = [await certificateOf('offered', '*.a.test'), await certificateOf('wide', '*.b.test')];
+  const listener = { name: 'https', port: 443, protocol: 'https', tls: { certificates: ['offered'] } };
+  log.applyCluster({ certificates: [offered], listeners: [listener] });
+  log.apply(appOf('taker', { hosts: ['taker.a.test'] }));
+  log.must({ type: 'resource.put', kind: 'certificate', name: 'wide', value: wide, ...of('lender') });
+  log.apply(appOf('lender', { hosts: ['lender.b.test'], certificate: 'wide' }));
+  log.apply(appOf('borrower', { hosts: ['borrower.b.test'], certificate: 'wide' }));
+  log.apply(appOf('blog', { hosts: ['blog.b.test'], acme: ACME }));
+  expect(Object.fromEntries(listOwnedItems(log.state).map(({ name, usingApps }) => [name, usingApps]))).toEqual({
+    offered: ['taker'],
+    wide: ['borrower', 'lender'],
+    'blog-b-test': ['blog'],
+  });
+  const team = new Holdings(log.state, { apps: ['taker', 'blog'] });
+  expect(['offered', 'wide'].map((name) => team.getsCertificate(name))).toEqual([true, false]);
 });
 
 describe('the upgrade', () => {

@@ -6,6 +6,7 @@ import type { ReadonlyState } from '../../../state-machine/index.ts';
 import { matchesAny } from '../../tokens/index.ts';
 import { type TokenPeriod, tokenPeriods } from '../../tokens/state/index.ts';
 import { ownerRowOf } from '../owners/owner-of.ts';
+import { certificateReceivers } from '../resources/receivers.ts';
 import { isBeforeDeletion } from '../state/item-owners.ts';
 import type { ItemOwnerRow } from '../state/owner-tables.ts';
 import { gainingVersion, liveApp, namesIn } from '../state/rows.ts';
@@ -22,6 +23,7 @@ export class Holdings {
   /** The hosts that have routes, by listener. */
   readonly #routed = new Map<string, ReadonlySet<string>>();
   #periods: readonly TokenPeriod[] | undefined;
+  #received: ReadonlyMap<string, unknown> | undefined;
 
   constructor(state: ReadonlyState, { apps, createdAt = 0 }: Pick<CallerScope, 'apps'> & Partial<CallerScope>) {
     this.state = state;
@@ -53,29 +55,37 @@ export class Holdings {
     return this.has(kind, name) || this.ownerRow(kind, name).allowed.some(({ app }) => this.mayUse(kind, name, app));
   }
 
+  /** Whether a host of the apps gets the certificate, which may be another owner's. */
+  getsCertificate(name: string): boolean {
+    return (this.#received ??= certificateReceivers(this.state, (app) => this.hasApp(app))).has(name);
+  }
+
   ownerRow(kind: StoredKind, name: string): ItemOwnerRow {
     return ownerRowOf(this.state, `${kind}/${name}`);
   }
 
-  /** Whether an app was deleted before the token was created. It was then another team's, although the token has its name. */
+  /** Whether the app is deleted, and the token is newer than that deletion. Such an app counts as another team's. */
   isPredecessor(app: string): boolean {
     const deletedAt = this.state.appDeletions.get(app)?.deletedAt ?? Infinity;
     return this.#createdAt > deletedAt && liveApp(this.state, app) === undefined;
   }
 
-  /** Returns the deleted app of another team that has left the item, if the token has its name. */
+  /** Returns the owner of the item if that is another team's deleted app whose name this token may use. */
   predecessorWith(kind: StoredKind, name: string): string | undefined {
     const { app, team } = this.ownerRow(kind, name);
     const isStored = team === undefined && !this.state.appClaims.has(`${kind}/${name}`);
     return isStored && app !== null && this.hasApp(app) && this.isPredecessor(app) ? app : undefined;
   }
 
-  /** Whether what an app got at a log index is the token's. */
+  /**
+   * Whether the token has an item or a permission that `app` received at the log index `index`. It does not if the app was
+   * deleted after that, and before the token was created.
+   */
   #hasSince(app: string, index: number): boolean {
     return this.hasApp(app) && !(this.isPredecessor(app) && isBeforeDeletion(this.state, app, index));
   }
 
-  /** Returns the time until which the name of an app was another team's. */
+  /** Returns the log time until which another team had an app with this name, or 0. The token sees no changes from before. */
   foreignUntilMs(app: string): number {
     const { deletedAt = 0, replacedAt = 0 } = this.state.appDeletions.get(app) ?? {};
     if (this.isPredecessor(app)) return deletedAt;
@@ -117,7 +127,7 @@ export class Holdings {
     return this.#includes(this.state.apiTokens.get(name)?.scope?.apps);
   }
 
-  /** The most specific host with routes gets a request, so an app's wildcard may not be the one. */
+  /** Whether a request went to one of the apps. One below an app's wildcard did not if a more specific host has routes. */
   hasRequest(
     request: Pick<AccessRecord, 'listener' | 'host'> & { readonly outcome?: string },
     atMs = Infinity,
