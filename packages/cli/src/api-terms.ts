@@ -13,6 +13,7 @@ const TERMS: readonly (readonly [api: string | RegExp, cli: string])[] = [
   ['GET /v1/apps lists', `${FLOTILLA} apps lists`],
   ['add "apps" to keep', 'add --keep-apps'],
   ['the current flotilla get config', `${FLOTILLA} get config`],
+  [', or ?app=NAME in the API', ''],
   ['?takeOver=true', '--take-over'],
   ['?changeApps=*', "--change-apps '*'"],
   ['?changeApps=', '--change-apps '],
