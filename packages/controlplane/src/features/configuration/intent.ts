@@ -6,8 +6,10 @@ import { type Config, KIND_OF, type SecretConfig } from '@flotilla/shared';
 import { certificateDigest, certificateFacts } from '@flotilla/shared/runtime';
 import type { Keyring } from '../../secrets/keyring.ts';
 import { backendKey, type ReadonlyState } from '../../state-machine/index.ts';
+import { callHooks } from '../../state/feature.ts';
 import type { HistoryRow, UndoRow } from '../../state/rows.ts';
 import { storedInput, unpackInput } from './packed-input.ts';
+import { CLUSTER_OWNER, ownerOfKey } from './state/changed-owners.ts';
 import { readConfigAt } from './state/history.ts';
 import type { Intent, UploadList } from './state/keep-current.ts';
 import { readHistory } from './state/reads.ts';
@@ -65,7 +67,7 @@ function differencesFrom(
   };
 }
 
-/** Returns a test for a secret or certificate that no app's file lists, and that no whole document in the history has created. */
+/** Returns a test for a secret or certificate of the cluster that no whole document in the history has created. */
 function storedAloneTest(state: ReadonlyState): (list: UploadList, name: string) => boolean {
   const creators = new Map<string, string>();
   for (const { action, undo } of readHistory(state))
@@ -74,7 +76,9 @@ function storedAloneTest(state: ReadonlyState): (list: UploadList, name: string)
         if (before === null) creators.getOrInsert(`${KIND_OF[list]}/${name}`, action);
   return (list, name) => {
     const key = `${KIND_OF[list]}/${name}`;
-    return !state.appClaims.has(key) && !DOCUMENT_ACTIONS.has(creators.get(key) ?? '');
+    if (ownerOfKey(state, key) !== CLUSTER_OWNER || callHooks(state, 'isStoredForApp', state, key).includes(true))
+      return false;
+    return !DOCUMENT_ACTIONS.has(creators.get(key) ?? '');
   };
 }
 

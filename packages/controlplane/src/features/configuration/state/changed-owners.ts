@@ -14,7 +14,7 @@ import type { ConfigPlan } from './plan-result.ts';
 import { readHistory } from './reads.ts';
 import type { StoredRoute } from './tables.ts';
 
-const CLUSTER_OWNER = 'cluster';
+export const CLUSTER_OWNER = 'cluster';
 
 export const appOwner = (name: string): string => `app/${name}`;
 
