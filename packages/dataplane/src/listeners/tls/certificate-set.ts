@@ -8,7 +8,7 @@
  * A host that has certificates assigned gets those. A reserved certificate is presented for no other site.
  */
 import type { TlsSettings } from '@flotilla/native';
-import { isWholeSite, type ListenerSpec, type ListenerTls, requestSet } from '@flotilla/shared';
+import { type ListenerSpec, type ListenerTls, requestSet } from '@flotilla/shared';
 import type { Certificate, Certificates } from '../../routing/certificate-store.ts';
 import { TLS_CONTEXTS_MAX_COUNT } from '../limits.ts';
 import { TlsAcceptor } from './tls-acceptor.ts';
@@ -33,7 +33,7 @@ export class CertificateSet {
   #store: Certificates | null = null;
   #tls: Selection = { certificates: [] };
   #routes: ListenerSpec['routes'] = [];
-  /** The hosts that have a route for all their requests. Filled on first use. */
+  /** The hosts that any route names, even one for a single path. Filled on first use. */
   #sites: ReadonlySet<string> | null = null;
 
   constructor(settings: TlsSettings) {
@@ -121,9 +121,7 @@ export class CertificateSet {
   }
 
   #isSite(host: string): boolean {
-    this.#sites ??= new Set(
-      this.#routes.map(({ match }) => requestSet(match)).flatMap((set) => (isWholeSite(set) ? set.host : [])),
-    );
+    this.#sites ??= new Set(this.#routes.map(({ match }) => requestSet(match).host));
     return this.#sites.has(host);
   }
 

@@ -87,6 +87,9 @@ test('presents a reserved certificate to the hosts to which it is assigned, and 
   expect(await subjectsWith(['own', 'offered'], '*.x.test')).toEqual(['offered', 'offered', 'own']);
   expect(await subjectsWith(['own'], 'a.x.test')).toEqual(['own', 'refused', 'refused']);
   expect(await subjectsWith(['one', 'own'], 'a.x.test', routes.slice(0, 2))).toEqual(['own', 'one', 'own']);
+  const narrow = { ...TERMINATED, match: { host: 'b.x.test', pathPrefix: '/v1' } };
+  expect(await subjectsWith(['one', 'own'], 'a.x.test', [routes[0]!, narrow])).toEqual(['own', 'one', 'own']);
+  expect(await subjectsWith(['one', 'own'], '*.x.test', [narrow, routes[2]!])).toEqual(['own', 'one', 'own']);
 });
 
 test('answers a pending challenge for a name that is passed through, and passes other validations on', async () => {

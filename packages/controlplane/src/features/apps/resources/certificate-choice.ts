@@ -1,6 +1,6 @@
 /** Predicts which certificate a listener presents for a name, without reading all of them for each request. */
 import type { StoredCertificate, StoredListener } from '@flotilla/shared';
-import { isConditional, siteOf, wildcardOf } from '@flotilla/shared/apps';
+import { siteOf, wildcardOf } from '@flotilla/shared/apps';
 import { certificateFacts } from '@flotilla/shared/runtime';
 import { acmeDomains } from '@flotilla/shared/schema';
 import { DigestCache, type ReadonlyState } from '../../../state-machine/index.ts';
@@ -101,13 +101,13 @@ export class CertificateChoice {
     return own.length > 0 || ofWildcard.length === 0 || this.#isSite(listener, host) ? own : ofWildcard;
   }
 
-  /** Whether the host has a route for all its requests. */
+  /** Whether any route names the host, even one for a single path. */
   #isSite({ name, routes }: StoredListener, host: string): boolean {
     const read = () => {
       const provided = Array.from(this.#state.providedRoutes.entries()).flatMap(([, row]) =>
         row.listener === name ? row.route : [],
       );
-      return new Set([...routes, ...provided].flatMap((route) => (isConditional(route) ? [] : siteOf(route))));
+      return new Set([...routes, ...provided].map(siteOf));
     };
     return this.#sites.getOrInsertComputed(name, read).has(host);
   }
