@@ -23,7 +23,7 @@ export interface CertificateContext extends Pick<Document, 'certificates' | 'set
   readonly nowMs: number;
   /** False for a certificate that the app gets only by naming it, such as that of another app. */
   readonly mayShare: (certificate: Certificate) => boolean;
-  /** By host, the certificates that stay although the rules give it others. An empty list means plain HTTP. */
+  /** The certificates that each host had before an upgrade, and keeps until its file asks for others. None means plain HTTP. */
   readonly held?: Readonly<Record<string, readonly string[]>>;
   /** Whether the cluster has a valid certificate for the ACME entry with this name. */
   readonly isIssued: (certificate: string) => boolean;
@@ -31,9 +31,9 @@ export interface CertificateContext extends Pick<Document, 'certificates' | 'set
   readonly isFormer?: (certificate: Certificate) => boolean;
   /** The orders for single hosts that the app has or takes over. */
   readonly ownOrders?: readonly Certificate[];
-  /** The orders that the app got with the same `acme` as it has now. */
+  /** The app's existing orders, unless its file has changed `acme` since. They may keep their ACME settings. */
   readonly keptOrders?: readonly Certificate[];
-  /** True for one of these that came with a takeover, or from a version that did not derive it from the files. */
+  /** True for an order whose ACME settings no file names: the app took it over from the cluster, or had it before an upgrade. */
   readonly isInherited?: (certificate: Certificate) => boolean;
 }
 
@@ -52,7 +52,7 @@ export interface HostContext extends CertificateContext {
   readonly listener: Pick<Listener, 'tls'> | undefined;
 }
 
-/** `chosen` are the orders for the app's other hosts, with its wildcards among them. */
+/** `chosen` are the orders that the app's other hosts have got so far. A wildcard among them can serve this host too. */
 export function chooseCertificate(
   app: App,
   host: string,
@@ -83,7 +83,8 @@ export function chooseCertificate(
     orderOf(app, host, { ...context, ofCluster: ordersIn(ofCluster), ofApp: ordersIn(ofApp), ...history });
   if (stored === undefined && common !== undefined) return using(common);
   if (stored === undefined && !app.acme && !isPublicName(host)) return using();
-  // The app's order gives way to what a new cluster would use, but an upgrade or a takeover alone must not change its CA.
+  // Once the cluster's certificate is issued, it replaces the host's own order. An inherited order stays if that would change
+  // the host's CA, which an upgrade or a takeover alone must not do.
   const isReady = common !== undefined && (chosen.includes(common) || isAvailable(common, context));
   const isHeld =
     isReady && history.isInherited && !(common.acme && directoryOf(common.acme) === directoryOf(order().settings));
@@ -105,7 +106,7 @@ const isAvailable = ({ name, acme }: Certificate, { isIssued }: CertificateConte
 
 /**
  * Returns a certificate that the cluster offers to the host, or that the app has ordered for its wildcard. The cluster
- * offers those that it lists on the listener, and the wildcards that it orders. One that is not issued is the last choice.
+ * offers those that it lists on the listener, and the wildcards that it orders. Issued certificates are preferred.
  */
 function commonCertificate(app: App, host: string, shared: readonly Certificate[], context: HostContext) {
   const wildcard = wildcardOf(host);

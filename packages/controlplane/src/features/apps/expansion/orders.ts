@@ -25,7 +25,7 @@ export interface OrderSources extends Pick<Document, 'settings'> {
   readonly ofApp: readonly Acme[];
   /** The host's order from before, if the file's `acme` is still the same. */
   readonly kept: Acme | undefined;
-  /** True if that order came with a takeover, or from a version that did not derive it from the files. */
+  /** True if no file names the settings of `kept`: the app took it over from the cluster, or had it before an upgrade. */
   readonly isInherited: boolean;
 }
 

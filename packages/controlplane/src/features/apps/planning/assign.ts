@@ -1,6 +1,7 @@
 /**
- * Makes listeners present to each host the certificates that its placement has chosen. The choice by name does that for
- * most hosts, so only the others get an entry in `tls.assigned`.
+ * Computes `tls.assigned` and `tls.reserved`, so that each host of an app gets the certificates that were chosen for it.
+ * A listener normally presents a certificate that has the requested name. Only a host for which that could be the wrong
+ * one gets an entry in `tls.assigned`.
  */
 import { isSame, LEVEL_OF, type StoredListener } from '@flotilla/shared';
 import { namesOf, serverNamesOf } from '@flotilla/shared/apps';
@@ -28,7 +29,7 @@ interface Surroundings {
 
 export interface Assigned {
   readonly assignments: readonly Assignment[];
-  /** The targets for which they change something. */
+  /** The apps whose entries change. */
   readonly changed: ReadonlySet<Target>;
 }
 
@@ -75,7 +76,7 @@ export function assignCertificates(state: ReadonlyState, routes: LiveRoutes, tar
   return { assignments, changed };
 }
 
-/** Whether the choice by name could give the certificate to another site, although the cluster does not offer it. */
+/** Whether the cluster does not offer the certificate, and its names could match a site of another owner. */
 function mustReserve(state: ReadonlyState, target: Target, row: StoredListener | undefined, name: string): boolean {
   const { app, owns, certificates } = target;
   if (owns?.has(keyOf('certificate', name)) === true) {
@@ -87,12 +88,15 @@ function mustReserve(state: ReadonlyState, target: Target, row: StoredListener |
   return row === undefined || positionOn(row, name) === -1 || isReserved(row, name);
 }
 
-/** Returns no names if the choice by name gives the host its certificates. */
+/**
+ * Returns the host's entry in `tls.assigned`. It is empty if the listener presents the right certificates anyway, because
+ * they have the host's name, are not reserved, and have no rival with that name.
+ */
 function entryOf(around: Surroundings, target: Target, { host, listener, certificates }: TargetOrigin): string[] {
   const { state, uses } = around;
   const { app, previous, owns, assigns, leftovers } = target;
   const row = state.listeners.get(listener.name);
-  // The certificates that the change uploads are there at once.
+  // Unlike an order, a certificate that this change uploads can be presented at once.
   const uploaded = namesOf(target.certificates.filter(({ acme }) => !acme));
   const isPending = !certificates.some((name) => uploaded.includes(name) || servedCertificate(state, name));
   const interim = isPending ? interimOf(around, previous, listener.name, host) : undefined;
