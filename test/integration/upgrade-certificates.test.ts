@@ -77,7 +77,7 @@ test('keeps the certificate of each host, also a borrowed one, until its file as
   log.machine.apply(old.entries.slice(log.entries.length));
   log.entries.push(...old.entries.slice(log.entries.length));
   log.pass(Date.now() - log.nowMs);
-  const before = visits(log);
+  const [before, { revision }] = [visits(log), log.state.meta];
   expect(before).toMatchObject({
     'news.example.com:443': ['pool', 'company', expect.anything()],
     'wiki.example.org:443': ['pool', 'wildcard-example-org', expect.anything()],
@@ -87,6 +87,8 @@ test('keeps the certificate of each host, also a borrowed one, until its file as
   log.announce('n1', FEATURE_LEVEL);
   log.must({ type: 'features.raise', level: FEATURE_LEVEL });
   expect([visits(log), log.settle(), log.applyCluster(last).changed]).toEqual([before, 0, false]);
+  log.must({ type: 'config.rollback', revision });
+  expect([visits(log), log.settle()], 'after a rollback').toEqual([before, 0]);
   log.apply(APPS);
   await issueOrders(log);
   log.settle();

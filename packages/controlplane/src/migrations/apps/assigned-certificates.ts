@@ -5,12 +5,14 @@
 import { LEVEL_OF, type StoredListener } from '@flotilla/shared';
 import { type App, type Document, siteOf } from '@flotilla/shared/apps';
 import { DEFAULT_ACME_DIRECTORY } from '@flotilla/shared/schema';
+import { OF_CLUSTER } from '../../features/apps/state/item-owners.ts';
+import { namedCertificate } from '../../features/apps/state/reservations.ts';
 import { currentVersion, keyOf, liveApps, namesIn } from '../../features/apps/state/rows.ts';
 import type { AppRow } from '../../features/apps/state/tables.ts';
 import { readSettings, rowsOf } from '../../features/configuration/state/index.ts';
 import type { Context } from '../../state/context.ts';
 import { clusterLevel } from '../../state/feature-level.ts';
-import type { ReadonlyState } from '../../state/state.ts';
+import type { ReadonlyState, State } from '../../state/state.ts';
 import { byCodeUnit } from '../../state/table.ts';
 import { ChoiceByName, wildcardOf } from './choice-by-name.ts';
 
@@ -21,15 +23,19 @@ interface Upgrade {
   readonly choice: ChoiceByName;
   /** The file of each app, by its name. */
   readonly files: ReadonlyMap<string, App>;
+  /** The certificates that any stored file names, including earlier files and those of deleted apps. */
+  readonly everNamed: ReadonlySet<string>;
 }
 
 export function recordAssignedCertificates({ state, changes, timeMs }: Context, previous: number): void {
   const level = LEVEL_OF.assignedCertificates;
-  if (previous >= level || clusterLevel(state) < level || state.appClaims.size === 0) return;
+  if (previous >= level || clusterLevel(state) < level || state.apps.size === 0) return;
   changes.beforeLongStep();
   const rows = liveApps(state);
   const files = new Map(rows.map((row) => [row.name, parsed<App>(currentVersion(row).app, { app: '', hosts: [] })]));
-  const upgrade = { state, files, choice: new ChoiceByName(state, timeMs) };
+  const stored = Array.from(state.apps.entries()).flatMap(([, { versions }]) => versions);
+  const everNamed = new Set(stored.flatMap(({ app }) => namedCertificate(app) ?? []));
+  const upgrade = { state, files, everNamed, choice: new ChoiceByName(state, timeMs) };
   const held: Held = new Map();
   const secure = new Set<string>();
   const listeners = Array.from(rowsOf(state, 'listeners').entries(), ([, row]) => row)
@@ -41,6 +47,7 @@ export function recordAssignedCertificates({ state, changes, timeMs }: Context, 
     const recorded = withRecords(upgrade, listener, hosts, held);
     if (recorded === listener) continue;
     state.listeners.set(listener.name, recorded);
+    recordReservations(state, recorded);
     changes.items.listeners.add(listener.name);
     changes.config = true;
   }
@@ -60,6 +67,17 @@ export function recordAssignedCertificates({ state, changes, timeMs }: Context, 
       expansion: JSON.stringify({ ...parsed(version.expansion, {}), ...marks }),
     }));
     state.apps.set(row.name, { ...row, versions });
+  }
+}
+
+/** Earlier files and revisions list these certificates like offered ones, so the reservation is also stored outside the configuration. */
+function recordReservations(state: State, { name: listener, port, tls }: StoredListener): void {
+  if (state.appClaims.has(keyOf('listener', listener))) return;
+  for (const name of Object.keys(tls?.reserved ?? {})) {
+    const key = keyOf('certificate', name);
+    const row = state.itemOwners.get(key) ?? OF_CLUSTER;
+    if (row.app === null && !state.appClaims.has(key))
+      state.itemOwners.set(key, { ...row, reservedOnPorts: [...(row.reservedOnPorts ?? []), port] });
   }
 }
 
@@ -120,11 +138,12 @@ const isOrderedWildcard = ({ state, choice }: Upgrade, name: string): boolean =>
   state.certificates.get(name)?.acme !== undefined && choice.namesOf(name).some((item) => item.startsWith('*'));
 
 /**
- * Nothing has recorded who put a certificate on a listener. One that a team has stored is never offered. One of the cluster counts as added by apps if one names it, or
- * if it is an ordered wildcard, unless a site of the cluster gets it too.
+ * Nothing has recorded who put a certificate on a listener. One that an app names, or that a team has stored, counts as added
+ * for apps, even if a site of the cluster has borrowed it. One that an app used to name, or an ordered wildcard, counts only if
+ * no such site gets it.
  */
 function reservedOn(upgrade: Upgrade, listener: StoredListener, sites: readonly Site[]): Set<string> {
-  const { state, files, choice } = upgrade;
+  const { state, files, everNamed, choice } = upgrade;
   const ofCluster = new Set(sites.flatMap(({ app, presented }) => (app === undefined ? presented : [])));
   const ofApps = new Set(sites.flatMap(({ app, presented }) => (app === undefined ? [] : presented)));
   const named = new Set(sites.flatMap(({ file }) => file?.certificate ?? []));
@@ -135,7 +154,9 @@ function reservedOn(upgrade: Upgrade, listener: StoredListener, sites: readonly 
     if (owner !== undefined) return choice.namesOf(name).some(isOthers);
     if (state.itemOwners.get(keyOf('certificate', name))?.app) return true;
     if (listenerFile !== undefined) return listenerFile.listener?.tls?.certificates?.includes(name) !== true;
-    return !ofCluster.has(name) && (named.has(name) || (ofApps.has(name) && isOrderedWildcard(upgrade, name)));
+    const isOrdered = isOrderedWildcard(upgrade, name);
+    if (named.has(name) && !isOrdered) return true;
+    return !ofCluster.has(name) && (everNamed.has(name) || (isOrdered && ofApps.has(name)));
   };
   return new Set(listener.tls?.certificates.filter(isReserved));
 }

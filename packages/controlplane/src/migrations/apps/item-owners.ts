@@ -2,9 +2,10 @@
  * Gives each secret and uploaded certificate an owner. Below feature level 12, the log recorded only the team that had stored
  * an item, and the item belonged to the apps that used it.
  */
-import { isObject, isSame, KIND_OF, LEVEL_OF } from '@flotilla/shared';
+import { isSame, KIND_OF, LEVEL_OF } from '@flotilla/shared';
 import { servesHttp, siteOf } from '@flotilla/shared/apps';
 import type { ItemOwnerRow } from '../../features/apps/state/owner-tables.ts';
+import { namedCertificate } from '../../features/apps/state/reservations.ts';
 import { currentVersion, liveApps } from '../../features/apps/state/rows.ts';
 import {
   certificateReferences,
@@ -96,14 +97,4 @@ function appsByItem(state: ReadonlyState): Map<string, Set<string>> {
     if (name !== undefined) add(row.name, [{ list: 'certificates', name }]);
   }
   return users;
-}
-
-function namedCertificate(file: string): string | undefined {
-  try {
-    const app: unknown = JSON.parse(file);
-    return isObject(app) && typeof app['certificate'] === 'string' ? app['certificate'] : undefined;
-  } catch {
-    // The log accepts any text as the file of an app.
-    return undefined;
-  }
 }

@@ -1,6 +1,6 @@
 /**
- * Adds the certificates that apps need to a listener of a cluster file. The listener offers only those that the file
- * lists. Any other stays for the hosts that have it now, until the leader has given them a successor.
+ * A cluster file lists on a listener only the certificates that it offers to all sites. This adds those that apps need.
+ * A certificate that the file has removed stays for the hosts that have it now, until their new ones are issued.
  */
 import { type Config, LEVEL_OF, type StoredListener } from '@flotilla/shared';
 import { type Listener, namesOf, siteOf, wildcardOf } from '@flotilla/shared/apps';
@@ -15,6 +15,7 @@ import {
   serverNames,
 } from '../resources/certificate-choice.ts';
 import type { Origin } from '../resources/site.ts';
+import { inStoredOrder, isKeptForApps } from '../state/reservations.ts';
 import { keyOf } from '../state/rows.ts';
 
 type Tls = NonNullable<Listener['tls']>;
@@ -33,6 +34,9 @@ interface Insertion {
   readonly listener: Partial<Listener>;
 }
 
+const isOfApps = (state: ReadonlyState, { port }: StoredListener, name: string): boolean =>
+  state.appClaims.has(keyOf('certificate', name)) || isKeptForApps(state, name, port);
+
 export function withCertificatesOfApps(around: Surroundings, insertion: Insertion): Tls {
   const { state } = around;
   const { row, origins, listener } = insertion;
@@ -48,7 +52,9 @@ export function withCertificatesOfApps(around: Surroundings, insertion: Insertio
   const lacksDefault = listed.length === 0 && origins.some(({ host }) => around.choice.chosen(row.name, host) === null);
   const all = [...new Set([...listed, ...(lacksDefault ? stored.slice(0, 1) : []), ...needed])];
   const positions = listed.map((name) => positionOn(row, name));
-  const isInOrder = positions.every((position, at) => position > (positions[at - 1] ?? -1));
+  // The first certificate is the default. A file that offers another one puts its own first, as in a new cluster.
+  const isNewOffer = (name: string): boolean => isReserved(row, name) && !isOfApps(state, row, name);
+  const isInOrder = !listed.some(isNewOffer) && positions.every((position, at) => position > (positions[at - 1] ?? -1));
   const byName = listener.tls?.certificateByName;
   const hosts = new Set(origins.map(({ host }) => host));
   const mapped = Object.entries(row.tls?.certificateByName ?? {}).filter(
@@ -74,10 +80,10 @@ export function withCertificatesOfApps(around: Surroundings, insertion: Insertio
   };
 }
 
-/** Returns the entries that stay, and new ones for the hosts whose certificate the document no longer offers. */
+/** Returns `tls.assigned`: the entries that stay, and one for each host whose certificate the file no longer offers. */
 function assignedCertificates({ state, choice, config }: Surroundings, { row, origins, listener }: Insertion) {
   const listed = new Set(listener.tls?.certificates);
-  const offers = config.certificates.filter(({ name }) => listed.has(name));
+  const offers = config.certificates.filter(({ name }) => listed.has(name) && !isOfApps(state, row, name));
   const namesIn = (items: typeof offers) => new Set(items.flatMap((item) => serverNames(item)));
   const ready = namesIn(offers.filter(({ name, acme }) => !acme || servedCertificate(state, name) !== undefined));
   const isCovered = (host: string): boolean => ready.has(host) || ready.has(wildcardOf(host));
@@ -93,28 +99,23 @@ function assignedCertificates({ state, choice, config }: Surroundings, { row, or
   const borrowers = Object.keys(row.tls?.assigned ?? {}).filter((host) => !state.appClaims.has(keyOf('host', host)));
   const provided = borrowers.length === 0 ? [] : Array.from(state.providedRoutes.entries(), ([, { route }]) => route);
   const sites = new Set(borrowers.length === 0 ? [] : [...(listener.routes ?? []), ...provided].map(siteOf));
-  for (const host of borrowers) if (sites.has(host) && !isCovered(host)) assigned.set(host, assignedOn(row, host));
+  const isStillListed = (host: string) =>
+    assignedOn(row, host).some((name) => listed.has(name) && isOfApps(state, row, name));
+  for (const host of borrowers)
+    if (sites.has(host) && (isStillListed(host) || !isCovered(host))) assigned.set(host, assignedOn(row, host));
   return assigned;
 }
 
-/** Returns why a certificate that the document does not offer is reserved. Most that apps own need not be. */
+/**
+ * Returns the value in `tls.reserved` for a certificate that the file does not offer. A certificate that has only the exact
+ * names of its app's hosts gets none, because no other site can get it by name.
+ */
 function reservationOf({ state, config }: Surroundings, row: StoredListener, name: string) {
   if (state.appClaims.has(keyOf('certificate', name))) return isReserved(row, name) ? 'apps' : undefined;
   const isOfApp = ownerOfItem(state, keyOf('certificate', name)).kind === 'app';
   if (isOfApp || namesOf(config.certificates).includes(name)) return 'apps';
   const wasOffered = !isReserved(row, name) || state.certificates.get(name)?.acme !== undefined;
   return wasOffered ? 'removed' : (row.tls?.reserved?.[name] ?? 'apps');
-}
-
-/** The stored order is kept, so that an unchanged document changes nothing. The entries of the document prevail. */
-function inStoredOrder<T>(
-  stored: object | undefined,
-  entries: readonly (readonly [string, T])[],
-  given: Readonly<Record<string, T>> = {},
-): Record<string, T> {
-  const all = new Map([...entries, ...Object.entries(given)]);
-  const keys = new Set([...Object.keys(stored ?? {}).filter((key) => all.has(key)), ...all.keys()]);
-  return Object.fromEntries(Array.from(keys, (key) => [key, all.get(key) as T]));
 }
 
 const nonEmpty = (field: string, entries: object) => (Object.keys(entries).length === 0 ? {} : { [field]: entries });

@@ -12,7 +12,7 @@ import {
 import { omitDefaults } from '@flotilla/shared/yaml';
 import type { ReadonlyState } from '../../../state-machine/index.ts';
 import { ALL_KEPT, findContentErrors, invalidInput, refuseAddedLogins, withPaths } from '../../configuration/index.ts';
-import { keptValues, planDocument, readList, stateAfter } from '../../configuration/state/index.ts';
+import { keepReservations, keptValues, planDocument, readList, stateAfter } from '../../configuration/state/index.ts';
 import { refuseConflicts } from '../planning/batch.ts';
 import { keepApps, originalPaths } from './keep-apps.ts';
 import { previewDelta } from '../planning/leftovers.ts';
@@ -62,7 +62,8 @@ export function proposeWithConfig(
   const newHosts = [...hosts.keys()].filter((host) => !state.appClaims.has(keyOf('host', host)));
   const references = wishes.flatMap((wish) => wish.references);
   const kept = inConfigPaths(() => keepApps(state, config, { hosts: newHosts, references }));
-  const base = stateAfter(state, planDocument(state, shape(kept.document, keptValues(state))));
+  const whole = keepReservations(state, shape(kept.document, keptValues(state)));
+  const base = stateAfter(state, planDocument(state, whole));
   const proposal = proposeApps(base, wishes, options);
   const removed = new Set(
     Object.entries(proposal.delta.removed).flatMap(([list, names]) => names.map((name) => `${list}.${name}`)),

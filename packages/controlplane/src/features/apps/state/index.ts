@@ -13,6 +13,7 @@ import { type AppChange, NO_CHANGE, type OwnerSet } from './commands.ts';
 import { applyOwnerSet, checkItemOwners, followStoredItems, recordStoredItem } from './item-owners.ts';
 import { keysReleasedSince, removeEmptyApps, restoreAppsOf, undoVersions } from './lifecycle.ts';
 import type { OwnerTables } from './owner-tables.ts';
+import { withReservations } from './reservations.ts';
 import { restoreError } from './restored-items.ts';
 import { appsDigest, checkClaims, sizeOfAllVersions } from './rows.ts';
 import { undoRenamings } from './succession.ts';
@@ -87,6 +88,7 @@ export const appsState: StateFeature<AppChange | OwnerSet, AppsTables & OwnerTab
     recordAssignedCertificates(context, previous);
   },
   restoreError,
+  withReservations,
   digestOfApps: appsDigest,
   appOfKey: ({ appClaims }, key) => appClaims.get(key),
   isStoredForApp: ({ itemOwners }, key) => Boolean(itemOwners.get(key)?.app),

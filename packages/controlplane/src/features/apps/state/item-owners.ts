@@ -45,7 +45,8 @@ export function withoutPermissions(row: ItemOwnerRow, removed: ItemOwnerRow['all
 function changeOwnership(context: Context, key: string, before: ItemOwnerRow, ownership: OwnerChange): boolean {
   const { state, index } = context;
   const { app, allow = [], disallow = [] } = ownership;
-  let row = app === undefined ? before : withOwner(state, before, app, index);
+  const { reservedOnPorts: _reservedOnPorts, ...released } = before;
+  let row = app === undefined ? before : withOwner(state, released, app, index);
   for (const name of allow) row = withPermission(state, row, name, index);
   const disallowed = row.allowed.filter((each) => disallow.includes(each.app));
   row = withoutPermissions(row, disallowed, index);

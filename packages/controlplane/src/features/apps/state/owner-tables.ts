@@ -17,6 +17,8 @@ export interface ItemOwnerRow {
   readonly narrowedIndex?: number;
   /** The last renaming of the owner, which a guard or a rollback can undo. */
   readonly renamed?: { readonly from: string; readonly index: number };
+  /** The ports on which the upgrade found this certificate of the cluster for an app. It is not offered there until it is moved. */
+  readonly reservedOnPorts?: readonly number[];
   /** Set while the item does not exist. */
   readonly removedIndex?: number;
 }

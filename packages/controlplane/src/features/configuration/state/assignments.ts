@@ -1,7 +1,9 @@
 /** Changes which hosts of a listener get which certificates: its `tls.assigned` and `tls.reserved`. */
-import type { StoredListener } from '@flotilla/shared';
+import type { Config, StoredListener } from '@flotilla/shared';
 import { AssignedCertificatesSchema, closed, id } from '@flotilla/shared/schema';
 import Type from 'typebox';
+import { callHooks } from '../../../state/feature.ts';
+import type { ReadonlyState } from '../../../state/state.ts';
 
 type Tls = NonNullable<StoredListener['tls']>;
 
@@ -26,6 +28,16 @@ export const AssignmentSchema = closed({
   released: names,
   dropped: names,
 });
+
+/** No document offers the certificate of an app, even if it lists it on a listener. `revision` is that of a rollback. */
+export function keepReservations<T extends Pick<Config, 'listeners' | 'certificates'>>(
+  state: ReadonlyState,
+  document: T,
+  revision?: number,
+): T {
+  const [listeners = document.listeners] = callHooks(state, 'withReservations', state, document, revision);
+  return { ...document, listeners };
+}
 
 export function withoutAssignments<T extends Pick<Tls, 'assigned' | 'reserved'>>(tls: T): T {
   const { assigned: _assigned, reserved: _reserved, ...settings } = tls;

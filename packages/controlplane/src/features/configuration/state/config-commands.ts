@@ -9,6 +9,7 @@ import { clusterLevel } from '../../../state/feature-level.ts';
 import { callHooks } from '../../../state/feature.ts';
 import type { CommandResult } from '../../../state/result.ts';
 import { backendKey, type ReadonlyState } from '../../../state/state.ts';
+import { keepReservations } from './assignments.ts';
 import { BackendSetPlan } from './backend-set-plan.ts';
 import { ownershipOfRollback } from './changed-owners.ts';
 import type { BackendSet, ConfigReplace, ConfigRollback } from './commands.ts';
@@ -114,15 +115,15 @@ function planReplace(state: ReadonlyState, command: ConfigReplace, level: number
   if (command.isPartial === true) {
     const whole = validatePartial(state, command.document, level);
     if (!whole.ok) return invalidConfig(whole.errors);
-    return planTarget(state, keepSettings(state, whole.config), whole.warnings, whole.unchanged);
+    return planTarget(state, withKeptParts(state, whole.config), whole.warnings, whole.unchanged);
   }
   const validated = validateConfig(command.document, keptValues(state), level);
   if (!validated.ok) return invalidConfig(validated.errors);
-  return planTarget(state, keepSettings(state, validated.config), validated.warnings);
+  return planTarget(state, withKeptParts(state, validated.config), validated.warnings);
 }
 
-function keepSettings(state: ReadonlyState, config: Config): Config {
-  return fillKeptSettings(config, (name) => state.settings.get('settings')?.[name]);
+function withKeptParts(state: ReadonlyState, config: Config): Config {
+  return fillKeptSettings(keepReservations(state, config), (name) => state.settings.get('settings')?.[name]);
 }
 
 function planRollback(state: ReadonlyState, command: ConfigRollback, level: number): Planned {

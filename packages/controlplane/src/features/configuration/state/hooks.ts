@@ -1,5 +1,5 @@
 /** The hooks through which other features take part in changes of the configuration, in the same log entry. */
-import type { ErrorDetail, StoredBackend, StoredCertificate } from '@flotilla/shared';
+import type { Config, ErrorDetail, StoredBackend, StoredCertificate } from '@flotilla/shared';
 import type { DiscoverConfig } from '@flotilla/shared/schema';
 import type { Context } from '../../../state/context.ts';
 import type { PoolRow, UndoRow } from '../../../state/rows.ts';
@@ -36,6 +36,12 @@ export interface ConfigurationHooks {
   readonly restoreError?: (state: ReadonlyState, plan: ConfigPlan, revision: number) => string | null;
   /** Returns the revisions that have replaced a value of the secret which a guard may still restore. */
   readonly undoableRevisions?: (state: ReadonlyState, secret: string) => number[];
+  /** Returns the listeners of a document, with the certificates of apps reserved. `revision` is that of a rollback. */
+  readonly withReservations?: (
+    state: ReadonlyState,
+    document: Pick<Config, 'listeners' | 'certificates'>,
+    revision?: number,
+  ) => Config['listeners'];
   /** Returns a digest of all apps, with which a command detects a concurrent change to any of them. */
   readonly digestOfApps?: (state: ReadonlyState) => string;
   /** Returns the name of the app that owns a key such as `host/shop.example.com`, if any. */

@@ -29,7 +29,7 @@ import { ROUTE_KEY_MAX_CHARS } from './route-keys.ts';
 import { CONFIGURATION_SECRECY, redactDocument } from './secrecy.ts';
 import type { ConfigurationTables } from './tables.ts';
 
-export { type Assignment, withoutAssignments } from './assignments.ts';
+export { type Assignment, keepReservations, withoutAssignments } from './assignments.ts';
 export {
   activeSteering,
   allocatedIp,

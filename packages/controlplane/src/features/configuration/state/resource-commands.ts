@@ -33,6 +33,7 @@ import { callHooks } from '../../../state/feature.ts';
 import { backendKey, type ReadonlyState } from '../../../state/state.ts';
 import type { ResourceRef } from './commands.ts';
 import { emptyPlan, planDocument, planItem } from './config-plan.ts';
+import { keepReservations } from './assignments.ts';
 import { isDiscovered } from './found-backends.ts';
 import { isUnused, validateInIsolation } from './item-relations.ts';
 import { isListKnownAt, KINDS, rowsOf } from './kinds.ts';
@@ -97,7 +98,8 @@ function planNamed(
   const validated = KINDS[list].validate(value, level, state);
   if (!validated.ok) return invalid(target, validated.errors);
   if (validated.value.name !== name) return invalid(target, [renamed('name', name)]);
-  const item = validated.value;
+  const listeners = kind === 'listener' ? [validated.value as Config['listeners'][number]] : [];
+  const item = keepReservations(state, { listeners, certificates: [] }).listeners[0] ?? validated.value;
   const created = present === undefined;
   const isolated = validateInIsolation(state, { list, item, level });
   if (isolated !== null) {
@@ -109,7 +111,7 @@ function planNamed(
   const items: readonly { readonly name: string }[] = config[list];
   const found = items.findIndex((item) => item.name === name);
   const at = found === -1 ? items.length : found;
-  const next: Config = { ...config, [list]: [...items.slice(0, at), validated.value, ...items.slice(at + 1)] };
+  const next: Config = { ...config, [list]: [...items.slice(0, at), item, ...items.slice(at + 1)] };
   const related = validateRelations(next, level);
   const prefix = `${list}[${at}].`;
   const local = (errors: readonly ErrorDetail[]) =>

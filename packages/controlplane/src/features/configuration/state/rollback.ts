@@ -4,6 +4,7 @@
  */
 import type { Config } from '@flotilla/shared';
 import type { ReadonlyState } from '../../../state/state.ts';
+import { keepReservations } from './assignments.ts';
 import type { ConfigRollback } from './commands.ts';
 import { readConfigAt } from './history.ts';
 import { keepCurrent, NO_INTENT } from './keep-current.ts';
@@ -14,5 +15,7 @@ export function readRollback(
   { revision, keep = [] }: Pick<ConfigRollback, 'revision' | 'keep'>,
 ): Config | undefined {
   const document = revision === 0 ? undefined : readConfigAt(state, revision);
-  return document && keepCurrent(state, document, { keep, intent: NO_INTENT }).document;
+  return (
+    document && keepReservations(state, keepCurrent(state, document, { keep, intent: NO_INTENT }).document, revision)
+  );
 }
