@@ -144,6 +144,9 @@ it.for(seeds({ few: 12, many: 1_000, kept: [255_317_913, 836_628_794] }))(
       }
       finish(used);
       expect(servedBy(used.state)).toEqual(servedBy(fresh.state));
+      // If the cluster offers none, the default is the certificate of whichever app came first.
+      const defaultOf = ({ state }: AppLog) => state.listeners.get('secure')?.tls?.certificates[0];
+      expect(defaultOf(used), 'the default certificate').toBe(defaultOf(fresh));
       expect([used.apply(apps).changed, used.applyCluster(cluster).changed], 'a further apply').toEqual([false, false]);
     } catch (error) {
       (error as Error).message += `\n${steps.join('\n')}\n${textOf((error as FlotillaError).details)}`;

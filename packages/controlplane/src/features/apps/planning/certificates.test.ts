@@ -182,6 +182,22 @@ it('replaces an upload that the file no longer names, and keeps it stored for a 
   expect([presented(), namesIn(log, 'certificates')]).toEqual([['upload'], ['upload']]);
 });
 
+it('makes the first certificate of the cluster file the default, even if an app has named it before', () => {
+  put('upload', upload);
+  log.apply(appOf('blog', { hosts: ['blog.example.com'] }));
+  log.apply(shop('shop', { certificate: 'upload' }));
+  const listeners = [{ name: 'https', port: 443, protocol: 'https', tls: { certificates: ['upload'] } }];
+  log.applyCluster({ listeners, certificates: [upload] });
+  expect(presented()).toEqual(['upload', 'blog-example-com']);
+});
+
+it('closes an HTTP listener with its last app, unless a CA validates orders through it', () => {
+  put('other', { acme: { domains: ['other.example.com'] } });
+  log.apply([appOf('blog'), appOf('wiki', { httpPort: 8089 })]);
+  for (const name of ['wiki', 'blog']) log.delete(name);
+  expect(namesIn(log, 'listeners').map((name) => log.state.listeners.get(name)?.port)).toEqual([80]);
+});
+
 it('warns that a wildcard needs a DNS provider, unless the node has a hook', () => {
   expect(warningsOf(log.propose(shop('*')))).toContain('needs settings.dnsProviders');
   log.node = { ...log.node, acmeDnsHook: 'hook' };

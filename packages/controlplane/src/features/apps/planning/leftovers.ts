@@ -1,6 +1,6 @@
 /** Decides which of the listeners, pools and certificates that apps no longer need are removed. Nothing in use is. */
 import { type ErrorDetail, FlotillaError, isSame, type StoredListener } from '@flotilla/shared';
-import { type App, namesOf } from '@flotilla/shared/apps';
+import { type App, DEFAULT_PORTS, namesOf } from '@flotilla/shared/apps';
 import { FEATURE_LEVEL } from '../../../limits.ts';
 import { clusterLevel, type ReadonlyState } from '../../../state-machine/index.ts';
 import { heldHint } from '../../../state/held-version.ts';
@@ -131,14 +131,11 @@ export function findLeftovers(
       ...emptied.map((row) => keyOf('listener', row.name)),
     ]);
   }
-  // The CA validates orders through an HTTP listener, even one without routes, and a team could not open it again.
-  const hasOrders = () =>
-    Iterator.from(after.certificates.entries()).some(
-      ([name, { acme }]) => acme && !gone.has(keyOf('certificate', name)),
-    );
-  for (const { name, protocol } of idle)
-    if (protocol === 'http' && /^http(-\d+)?$/.test(name) && !isOfTeam && !hasOrders())
-      gone.add(keyOf('listener', name));
+  for (const row of idle.filter(({ name, protocol }) => protocol === 'http' && /^http(-\d+)?$/.test(name))) {
+    // A team could not open another port than the default one again.
+    if (isOfTeam && row.port !== DEFAULT_PORTS.http) continue;
+    if (!validatesOrders(after, row, gone)) gone.add(keyOf('listener', row.name));
+  }
   const keys = { gone, owned, candidates: new Set(candidates.keys()) };
   const { assignments, deleted } = dropUnassigned({ before: state, after, uses }, delta.assignments, keys);
   const { unlisted, certificates = [] } = Object.groupBy(namesIn(gone, 'certificate'), (name) =>
@@ -154,6 +151,17 @@ export function findLeftovers(
     interim,
     warnings,
   };
+}
+
+/** A CA validates orders on port 80, even if that has no routes. The only HTTP listener may be where port 80 is forwarded to. */
+function validatesOrders(state: ReadonlyState, { name, port }: StoredListener, gone: ReadonlySet<string>): boolean {
+  const hasOther = Iterator.from(state.listeners.entries()).some(
+    ([other, { protocol }]) => other !== name && protocol === 'http' && !gone.has(keyOf('listener', other)),
+  );
+  if (port !== DEFAULT_PORTS.http && hasOther) return false;
+  return Iterator.from(state.certificates.entries()).some(
+    ([order, { acme }]) => acme && !gone.has(keyOf('certificate', order)),
+  );
 }
 
 /** Returns the listeners on which the apps have routes before the change, but not after it. */
