@@ -2,6 +2,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Cluster, type ClusterNode } from '../harness/cluster.ts';
+import { READY_WITHIN_MS } from '../harness/cluster-node.ts';
 import { flotillaProcess } from '../harness/process.ts';
 import { OFFERED, passwordFile, SHARED_SECRET } from './app-file.ts';
 import { isOverloaded, niceness, pass, within } from './clock.ts';
@@ -16,7 +17,6 @@ const START_GAP_MS = 150;
 const CALM_WITHIN_MS = 100;
 /** The election and the other effects of a stopped node end within this time. */
 const AFTERMATH_MS = 5_000;
-const READY_WITHIN_MS = 90_000;
 const REPETITIONS_MAX_COUNT = 3;
 /** A command that hangs ends with exit code 124. */
 const COMMAND_TIMEOUT = '8m';
