@@ -2,7 +2,6 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Cluster, type ClusterNode } from '../harness/cluster.ts';
-import { READY_WITHIN_MS } from '../harness/cluster-node.ts';
 import { flotillaProcess } from '../harness/process.ts';
 import { OFFERED, passwordFile, SHARED_SECRET } from './app-file.ts';
 import { isOverloaded, niceness, pass, within } from './clock.ts';
@@ -115,8 +114,9 @@ export class Company {
   }
 
   async admit(node: ClusterNode): Promise<void> {
-    if (!(await within(READY_WITHIN_MS, () => node.isReady().catch(() => false))))
-      throw new Error(`${node.id} does not become ready:\n${this.logOf(node.id)}`);
+    await node.waitReady().catch((error: unknown) => {
+      throw new Error(`${node.id} does not become ready:\n${this.logOf(node.id)}`, { cause: error });
+    });
     this.serving.set(node.id, performance.now());
     this.#directValidations();
   }
@@ -189,10 +189,7 @@ export class Company {
     let name = '';
     const create = () =>
       this.run({ token: null, log: [] }, 'tokens create', (name = `token-${++this.#tokensCount}`), ...scope);
-    let result = await this.insist(create);
-    // On an overloaded machine the command can time out. Each attempt has another name, so a repetition does no harm.
-    if (result.text.includes('UNKNOWN_OUTCOME')) result = await this.insist(create);
-    const { code, stdout, text } = result;
+    const { code, stdout, text } = await this.insist(create);
     if (code !== 0) throw new Error(`a token could not be created: ${text}`);
     return { name, token: stdout.trim() };
   }
