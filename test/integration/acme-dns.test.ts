@@ -54,7 +54,7 @@ afterAll(async () => {
 
 const ca = () => ({ directory: pebble.directory, ca: 'pebble' });
 const accepted = (prefix: string) => pebble.accepted.filter((path) => path.startsWith(prefix));
-const configure = (settings: object) => cluster.request('PUT', '/v1/config', documentWith(settings));
+const configure = (settings: object) => cluster.request('PUT', '/v1/config?changeApps=*', documentWith(settings));
 const order = (name: string, ...domains: string[]) =>
   cluster.request('PUT', `/v1/certificates/${name}`, { acme: { domains, challenge: 'dns-01', ...ca() } });
 

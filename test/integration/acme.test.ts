@@ -197,6 +197,8 @@ it('keeps a site on HTTP while `expose` gets no certificate, and then redirects 
   expect(done.code, done.stderr).toBe(0);
   expect(await location()).toBe(`https://${host}:8081/live`);
   await servedEverywhere(host);
+  // Later tests replace the certificates of the listener, which would take this app's away.
+  expect((await node.call('DELETE', '/v1/apps/moved-acme-test')).status).toBe(200);
 });
 
 it('waits for the new CA of an app, orders its certificate again for a rollback, and then restores its redirect', async () => {

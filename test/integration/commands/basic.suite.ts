@@ -260,7 +260,8 @@ it('prints the result of each change as valid JSON and YAML', async () => {
   const { items } = await json<{ items: { revision: number }[] }>('history');
   const changes = [
     ['diff', file],
-    ['apply', '--yes', file],
+    // The second round follows a rollback, which is an edit.
+    ['apply', '--yes', '--overwrite', file],
     ['apply', '--yes', file],
     ['validate', file],
     ['weight', 'api/b1', '60'],

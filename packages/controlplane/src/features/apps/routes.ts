@@ -151,7 +151,7 @@ function writeRoutes(app: FastifyInstance, context: ConfigContext, node: NodePor
   const one = { querystring: FileQuery, body: validatedLater({ ...AppSchema, required: ['hosts'] }) };
   const prune = flag('Also delete the other apps of `set`, as far as the token may.');
   const sameAuthor = flag(
-    'With `prune`, delete only the apps whose last file came from this token, and warn of the others.',
+    'With `prune`, delete only the apps that no other token has applied in that set, and warn of the others.',
   );
   const querystring = closed({ ...FileQuery.properties, ...KEEP_PARAMETERS, prune, sameAuthor });
   const several = { querystring, body: AppsBody, bodyLimit: DOCUMENT_MAX_BYTES };

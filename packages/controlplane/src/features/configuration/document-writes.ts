@@ -62,10 +62,7 @@ const NOT_STORED = {
 
 /** What a write may not mean to do to apps. It needs `changeApps`, and the texts of its refusal are here. */
 const DOUBTS = {
-  lacking: [
-    'the document lacks',
-    'To leave the apps as they are, add ?keep=apps, or omit --exact with the command of 0.7.0. To remove them,',
-  ],
+  lacking: ['the document lacks', 'To leave the apps as they are, add ?keep=apps. To remove them,'],
   outdated: [
     'the document has an outdated copy of',
     'Take their routes, pools and certificates out of it, or save it again with the current flotilla get config. If it is meant as it is,',

@@ -190,6 +190,7 @@ it("prunes only the team's own apps of a set, and with sameAuthor only those tha
   await must(
     team('POST', '/v1/apps?set=sites&prune=true&sameAuthor=true', { apps: ['own-kept', 'own-new'].map(fileOf) }),
   );
+  await must(admin('PUT', '/v1/apps/own-new', { ...fileOf('own-new'), routes: [{ respond: { status: 204 } }] }));
   const pruned = await must(
     admin('POST', '/v1/apps?set=sites&prune=true&sameAuthor=true', { apps: [fileOf('own-kept')] }),
   );

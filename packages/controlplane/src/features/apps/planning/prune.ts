@@ -1,8 +1,8 @@
 /** Finds the apps that a request deletes because their set no longer has a file for them. */
 import type { ErrorDetail } from '@flotilla/shared';
 import type { ReadonlyState } from '../../../state-machine/index.ts';
-import { provenanceOf } from '../resources/versions.ts';
-import { appliedVersion, liveApps } from '../state/rows.ts';
+import { expansionOf, provenanceOf } from '../resources/versions.ts';
+import { liveApps } from '../state/rows.ts';
 import type { AppRow } from '../state/tables.ts';
 import type { Options } from './target.ts';
 
@@ -19,10 +19,15 @@ export function prunedApps(
   const gone = liveApps(state).filter(
     (row) => !given.has(row.name) && mayPrune(row.name) && provenanceOf(row).set === set,
   );
-  const isSpared = (row: AppRow): boolean => sameAuthor === true && appliedVersion(row).author !== author;
+  // The last file alone proves nothing, because an app stays in its set if somebody else applies its file.
+  const otherAuthorOf = ({ versions }: AppRow): string | undefined =>
+    versions.find(
+      (version) => version.restores === undefined && version.author !== author && expansionOf(version).set === set,
+    )?.author;
+  const isSpared = (row: AppRow): boolean => sameAuthor === true && otherAuthorOf(row) !== undefined;
   const spared = gone.filter(isSpared).map((row) => ({
     path: '',
-    message: `app ${row.name} of set ${set} is not pruned, because its last file came from ${appliedVersion(row).author || 'anonymous'}`,
+    message: `app ${row.name} of set ${set} is not pruned, because ${otherAuthorOf(row) || 'anonymous'} has applied it too; to prune it, name the set`,
   }));
   return { pruned: gone.filter((row) => !isSpared(row)), spared };
 }

@@ -116,16 +116,19 @@ function proposeVersion(rollback: Rollback, version: RestorableVersion, restores
   return { ...proposal, restores, summary: `app ${row.name} back to revision ${restores}` };
 }
 
-/** Returns the edits that a return to the version would undo, if another author has edited the app since then. */
+/** Returns what a return to the version would undo, if another author has edited the app or rolled it back since then. */
 function undoneEditsOfOthers({ state, row, routes, line, options }: Rollback, version: RestorableVersion) {
-  const isOfOther = ({ revision, kind, isDiscarded, entry }: Version): boolean =>
-    revision > version.revision && kind === 'edit' && !isDiscarded && entry?.author !== options.author;
-  if (options.author === undefined || row.removedRevision !== undefined || !line.some(isOfOther)) return [];
+  const ofOthers = line.filter(
+    ({ revision, isDiscarded, entry }) =>
+      revision > version.revision && !isDiscarded && entry?.author !== options.author,
+  );
+  const has = (wanted: Version['kind']): boolean => ofOthers.some(({ kind }) => kind === wanted);
+  if (options.author === undefined || row.removedRevision !== undefined || !(has('edit') || has('rollback'))) return [];
   const past = readVersion(state, row, line, version);
   if (past === undefined) return [];
   const live = readLiveApp(state, routes, row);
   const [before, now] = [withListedCertificates(past), withListedCertificates(live)];
-  if (version.file === currentVersion(row)) return editsOf(before, now);
+  if (has('rollback') || version.file === currentVersion(row)) return editsOf(before, now);
   return undoneEdits(withoutStates(live.current), now, before);
 }
 

@@ -37,7 +37,7 @@ export interface Options {
   readonly set?: string;
   /** If set, the apps of `set` that pass this test are deleted unless the request has them. */
   readonly mayPrune?: (name: string) => boolean;
-  /** If true, pruning leaves the apps whose last file came from another author. */
+  /** If true, pruning leaves the apps of which another author has applied a file in that set. */
   readonly sameAuthor?: boolean;
   /** The token of the request, as the history names it. */
   readonly author?: string;

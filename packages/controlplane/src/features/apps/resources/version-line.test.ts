@@ -121,6 +121,14 @@ describe('a rollback of an app', () => {
       expect(conflictOf()).toContain('this would undo edits');
     });
 
+    it('needs a decision if that edit is a rollback', () => {
+      for (const port of [2_000, 3_000]) log.apply(file(port));
+      log.rollBack('shop', undefined, { author: 'bob' });
+      expect(conflictOf()).toContain('this would undo edits');
+      expect(served()).toEqual([2_000, 100, 1]);
+      expect(afterRollback(undefined, { edits: 'overwrite', author: 'ann' })).toEqual([1_000, 100, 1]);
+    });
+
     it('needs a decision if that edit has restored the value of the file', () => {
       setBackend({ weight: 7, author: 'ann' });
       setBackend({ weight: 100, author: 'bob' });
