@@ -126,7 +126,7 @@ describe('a rollback of an app', () => {
       log.rollBack('shop', undefined, { author: 'bob' });
       expect(conflictOf()).toContain('this would undo edits');
       expect(served()).toEqual([2_000, 100, 1]);
-      expect(afterRollback(undefined, { edits: 'overwrite', author: 'ann' })).toEqual([1_000, 100, 1]);
+      expect(afterRollback(undefined, { edits: 'overwrite' })).toEqual([1_000, 100, 1]);
     });
 
     it('needs a decision if that edit has restored the value of the file', () => {
