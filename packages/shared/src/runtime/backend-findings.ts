@@ -2,7 +2,7 @@
  * Finds requests that reach a backend with fewer access rules than the same requests needed before, under whichever host
  * name and port. Every finding has an example that was routed through both configurations.
  */
-import { accessFilters, type AnyConditions, coversHost, requestSet } from '../route-order/index.ts';
+import { accessFilters, type AnyConditions, coversHost, mayOverlap, requestSet } from '../route-order/index.ts';
 import { spliceBetween } from '../splice.ts';
 import {
   type AccessRule,
@@ -41,6 +41,7 @@ export interface Opening {
 /** Bounds the time for thousands of routes that share a backend, and differ in neither host nor path. */
 const STEPS_MAX_COUNT = 1_000_000;
 const STEPS_PER_EXAMPLE_COUNT = 5;
+const NO_CONDITIONS: AnyConditions = {};
 const ACME_PATH = '/.well-known/';
 
 const hasSameAddresses = (a: ServingListener, b: ServingListener): boolean =>
@@ -198,10 +199,14 @@ export class BackendAnalysis {
       for (const rule of rules) {
         const covered = [anyClient(old.set.conditions), anyHost(rule)];
         if (!addIfNew(searched, [covered, old.route.rewrite?.pathPrefix])) continue;
+        const isRewritten = [old, entrance].some(rewritesPrefix);
+        if (!isRewritten && !covered.every((each) => mayOverlap(requestSet(each), requestSet(own)))) continue;
         const exceptions = [entrance, old].flatMap((each) => this.entrances.exceptions(each)).map(anyClient);
-        for (const extra of hints.flatMap((hint) => [{}, ...exceptions].map((each) => [anyClient(hint), each]))) {
+        for (const extra of hints.flatMap((hint) =>
+          [NO_CONDITIONS, ...exceptions].map((each) => [anyClient(hint), each]),
+        )) {
           // After a rewrite, the conditions of the two routes refer to different paths, and cannot be combined.
-          const found = [old, entrance].some(rewritesPrefix)
+          const found = isRewritten
             ? [...this.#meeting([...covered, ...extra], old), ...this.#meeting([own, ...extra], entrance)]
             : this.#meeting([...covered, own, ...extra], entrance);
           for (const request of found) if (addIfNew(yielded, request)) yield request;
@@ -309,10 +314,17 @@ function addIfNew(seen: Set<string>, value: object): boolean {
   return seen.add(JSON.stringify(value)).size > size;
 }
 
+/** Equal results must be the same object, because parsed conditions and compiled expressions are cached by object. */
+function cached(convert: (conditions: AnyConditions) => AnyConditions): typeof convert {
+  const results = new WeakMap<AnyConditions, AnyConditions>();
+  return (conditions) => results.getOrInsertComputed(conditions, convert);
+}
+
 /** Removes the conditions that depend on the name under which a backend is reached, and the exempt networks. */
-function anyHost({ host: _host, hostRegex: _regex, sni: _sni, not, ...rest }: AnyConditions): AnyConditions {
+function withoutHosts({ host: _host, hostRegex: _regex, sni: _sni, not, ...rest }: AnyConditions): AnyConditions {
   const kept = (not ?? []).filter(({ host, hostRegex, clientIp }) => !(host ?? hostRegex ?? clientIp));
   return kept.length === 0 ? rest : { ...rest, not: kept };
 }
 
-const anyClient = ({ clientIp: _networks, ...rest }: AnyConditions): AnyConditions => anyHost(rest);
+const anyHost = cached(withoutHosts);
+const anyClient = cached(({ clientIp: _networks, ...rest }) => withoutHosts(rest));

@@ -39,6 +39,8 @@ export const ANY_REQUEST: ExampleRequest = {
 /** Example requests use at most this many values of a condition's list, such as `clientIp`. */
 const TRIED_MAX_COUNT = 4;
 const VALUE_KINDS = ['header', 'query', 'cookie'] as const;
+type ValueKind = (typeof VALUE_KINDS)[number];
+const REGEX_FIELDS = { header: 'headerRegex', query: 'queryRegex', cookie: 'cookieRegex' } as const;
 const regexes = new WeakMap<AnyConditions, Map<string, Regex | null>>();
 const networks = new WeakMap<readonly string[], BlockList>();
 
@@ -77,8 +79,9 @@ export const exampleClient = ([cidr = ANY_CLIENT]: readonly string[]): string =>
 export const exceptionsOf = (owner: Pick<AnyRoute, 'match' | 'filters'>): AnyConditions[] =>
   [owner.match, ...accessFilters(owner).map(({ when }) => when)].flatMap((conditions) => conditions?.not ?? []);
 
-function valuesOf(all: readonly AnyConditions[], kind: (typeof VALUE_KINDS)[number]): Values {
-  const patterns = all.flatMap((conditions) => Object.entries(conditions[`${kind}Regex`] ?? {}));
+function valuesOf(all: readonly AnyConditions[], kind: ValueKind): Values {
+  if (!all.some((conditions) => conditions[kind] ?? conditions[REGEX_FIELDS[kind]])) return ANY_REQUEST[kind];
+  const patterns = all.flatMap((conditions) => Object.entries(conditions[REGEX_FIELDS[kind]] ?? {}));
   const exact = all.flatMap((conditions) => Object.entries(conditions[kind] ?? {}));
   const entries = [...patterns.map(([name, pattern]) => [name, sampleOf(pattern)] as const), ...exact];
   return Object.fromEntries(entries.map(([name, value]) => [kind === 'header' ? name.toLowerCase() : name, value]));
@@ -106,11 +109,13 @@ export function meets(request: ExampleRequest, conditions: AnyConditions | undef
   const isMethod = (name: string): boolean => name.toUpperCase() === request.method;
   const finds = (pattern: string, text: string | undefined): boolean =>
     typeof text === 'string' && regexOf(conditions, pattern)?.test(text) !== false;
-  const hasValues = (kind: (typeof VALUE_KINDS)[number]): boolean => {
+  const hasValues = (kind: ValueKind): boolean => {
+    const [exact, patterns] = [conditions[kind], conditions[REGEX_FIELDS[kind]]];
+    if (!exact && !patterns) return true;
     const sent = (name: string) => request[kind][kind === 'header' ? name.toLowerCase() : name];
     return (
-      Object.entries(conditions[kind] ?? {}).every(([name, value]) => sent(name) === value) &&
-      Object.entries(conditions[`${kind}Regex`] ?? {}).every(([name, pattern]) => finds(pattern, sent(name)))
+      Object.entries(exact ?? {}).every(([name, value]) => sent(name) === value) &&
+      Object.entries(patterns ?? {}).every(([name, pattern]) => finds(pattern, sent(name)))
     );
   };
   return (
