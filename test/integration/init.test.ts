@@ -25,7 +25,8 @@ beforeEach(async () => {
   node = new FlotillaProcess(['node', '--config', file('flotilla.yaml'), '--stop-on-stdin-close'], env);
   return async () => {
     await node.end('SIGKILL');
-    rmSync(directory, { recursive: true, force: true });
+    // The process that writes a backup can outlive a killed node, and create its directory during the removal.
+    rmSync(directory, { recursive: true, force: true, maxRetries: 5 });
   };
 });
 
