@@ -314,7 +314,10 @@ function addIfNew(seen: Set<string>, value: object): boolean {
   return seen.add(JSON.stringify(value)).size > size;
 }
 
-/** Equal results must be the same object, because parsed conditions and compiled expressions are cached by object. */
+/**
+ * Makes a conversion of route conditions return the same object for the same input. Compiled regular expressions are
+ * cached by that object, so a new copy would compile them again.
+ */
 function cached(convert: (conditions: AnyConditions) => AnyConditions): typeof convert {
   const results = new WeakMap<AnyConditions, AnyConditions>();
   return (conditions) => results.getOrInsertComputed(conditions, convert);
