@@ -22,7 +22,7 @@ export function doctorCommand(): Command {
     .action(runDoctor)
     .examples('doctor', 'doctor --server 10.0.0.11:7400 --output json')
     .notes(`If a node responds, all members of its cluster are checked. Otherwise this machine is checked. The exit code is 1 if
-a check fails; warnings do not change it.`);
+a check fails or the cluster has a critical problem; warnings do not change it.`);
 }
 
 async function runDoctor({ config }: { readonly config?: string }, command: Command): Promise<void> {

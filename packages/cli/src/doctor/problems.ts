@@ -25,11 +25,11 @@ export function rateProblems({ list, gap }: FoundProblems): CheckResult[] {
   return found;
 }
 
-/** Even a critical problem is only a warning here, because scripts rely on the exit code of `doctor`. */
 function findingOf(problem: Problem): CheckResult {
   const { id, code, severity, summary, effect } = problem;
-  const { warning } = findings(/^(pool|backend)-/.test(code) ? 'backends' : 'problems');
+  const { warning, failure } = findings(/^(pool|backend)-/.test(code) ? 'backends' : 'problems');
   const prefix = severity === 'warning' ? '' : `${severity}: `;
   const fix = fixFor(summary, problem.next === 'flotilla doctor' ? LOG_FIX : nextCommand(problem));
-  return { ...warning(`${prefix}${summary} ${effect}`, fix), problemId: id };
+  const rate = severity === 'critical' ? failure : warning;
+  return { ...rate(`${prefix}${summary} ${effect}`, fix), problemId: id };
 }

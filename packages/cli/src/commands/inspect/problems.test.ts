@@ -77,10 +77,13 @@ it.each([[[]], [['--loud']], [['extra']], [['--output', 'xml']], [['--ca', '/non
   },
 );
 
-it.each(['status', 'doctor'])('shows a critical problem in %s, and keeps the exit code 0', async (name) => {
+it.each([
+  ['status', 0],
+  ['doctor', 1],
+])('shows a critical problem in %s, which exits with %i', async (name, exitCode) => {
   const { code, stdout } = await run(await serveNode(list([problem('critical')]), ['pool api is down']), name);
   expect(stdout).toMatch(/critical: Pool api is down\.\s+Its requests get 503\.[^]*flotilla health/);
-  expect([code, stdout.match(/pool \w+ is/gi)?.length]).toEqual([0, 1]);
+  expect([code, stdout.match(/pool \w+ is/gi)?.length]).toEqual([exitCode, 1]);
 });
 
 it.each(['status', 'doctor'])('claims no health in %s if the node has no list of problems', async (name) => {
