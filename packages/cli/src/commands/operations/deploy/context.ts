@@ -12,7 +12,7 @@ export interface DeployOptions extends ProbeOptions {
   readonly drainTimeout?: number;
   readonly strict?: boolean;
   readonly timeout: number;
-  /** True if the user has set `timeout`, which then also applies to a check that gets a server error. */
+  /** True if the user has set `timeout`, which then also applies to a server that seems to have crashed. */
   readonly hasOwnTimeout?: boolean;
   readonly watch?: number;
   readonly only?: readonly string[];

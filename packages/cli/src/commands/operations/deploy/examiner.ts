@@ -6,6 +6,7 @@ import { Deadline, NotYet, waitFor } from '../../../wait.ts';
 import type { DeployContext } from './context.ts';
 import type { Inventory } from './inventory.ts';
 import { addressOf, type Backend, hasFailed, isServing, targetOf } from './servers.ts';
+import { StartLimit, type Symptom } from './start-limit.ts';
 import type { Member, Turn } from './turn.ts';
 
 const POLL_MS = 500;
@@ -14,8 +15,6 @@ const OLD_SERVERS_COUNT = 2;
 /** A wrong response counts only after this many in a row and this time, because some servers send 404 while they load. */
 const WRONG_MIN_COUNT = 3;
 const WRONG_MIN_MS = 4_000;
-/** A server whose check gets a server error for this long has started, and does not work. */
-const CRASHING_MS = 40_000;
 
 /** Why a server must not get clients. */
 export interface Objection {
@@ -27,7 +26,7 @@ export interface Objection {
 
 interface FailedCheck {
   readonly text: string;
-  readonly isCrash?: boolean;
+  readonly symptom?: Symptom | undefined;
 }
 
 interface Question {
@@ -101,7 +100,7 @@ export class Examiner {
     let questions: Question[] = [];
     let address = '';
     let wrong: { count: number; readonly grace: Deadline } | undefined;
-    const crashing = new Deadline(CRASHING_MS);
+    const startLimit = this.#context.options.hasOwnTimeout === true ? null : new StartLimit();
     const objection = (isTimeout: boolean, reason: string): Objection => {
       const worse = questions.filter((question) => question.worse !== undefined);
       const evidence = worse.flatMap((question) => question.worse?.text ?? []);
@@ -116,8 +115,9 @@ export class Examiner {
       address = addressOf(turn.server);
       const checks = await Promise.all(turn.present.map((member) => this.#check(member, turn)));
       const failed = checks.find((check) => check !== null);
-      if (failed?.isCrash !== true || this.#context.options.hasOwnTimeout === true) crashing.restart(CRASHING_MS);
-      if (failed !== undefined) return crashing.hasPassed ? objection(false, failed.text) : new NotYet(failed.text);
+      const overdue = startLimit?.judge(failed?.symptom, performance.now());
+      if (failed !== undefined)
+        return overdue ? objection(false, `${failed.text}; ${overdue}`) : new NotYet(failed.text);
       const open = questions.filter(
         ({ member, isSettled }) =>
           !isSettled && (member.passesCheck || member.isCheckTolerated) && turn.present.includes(member),
@@ -177,7 +177,9 @@ export class Examiner {
       member.passesCheck = probe.ok;
       member.isCheckTolerated = this.#inventory.isTolerated(pool.name, probe.detail);
       if (probe.ok || member.isCheckTolerated || probe.failure === 'other-role' || !isRequired) return null;
-      return { text: `the check of pool ${pool.name} fails (${probe.detail})`, isCrash: pages.isCrash(probe.status) };
+      const text = `the check of pool ${pool.name} fails (${probe.detail})`;
+      if (probe.detail === 'connection refused') return { text, symptom: 'closed port' };
+      return { text, symptom: pages.isCrash(probe.status) ? 'server error' : undefined };
     }
     if (this.#hasProbed) return { text: 'its address is not confirmed yet' };
     member.passesCheck = isRequired;

@@ -23,11 +23,15 @@ export async function showStatus({ client, format }: ApiContext, pool: string): 
   const [latest] = value.items;
   if (latest?.reason) show(`\n${latest.status}: ${oneLine(latest.reason)}`);
   const releases = await readReleases(client, pool);
-  // After a deployment of only some servers, their release is a baseline like that of the others.
-  const releaseOf = ({ release, installedBy }: BackendRelease): string =>
-    release === 'previous' && installedBy !== undefined && latest?.status === 'deployed' ? 'new' : release;
+  // A deployment with `--only` may have installed a new release or have returned to the previous one. Only its time is known.
+  const releaseOf = ({ release, installedBy }: BackendRelease): string => {
+    const installation = value.items.find(({ id, status }) => id === installedBy && status === 'deployed');
+    return installation === undefined || release !== 'previous'
+      ? `${release} release`
+      : `deployed on ${localTime(installation.startedAt)}`;
+  };
   for (const [release, group] of Map.groupBy(releases, releaseOf))
-    show(`${release} release: ${group.map(({ backend }) => backendName({ pool, backend })).join(', ')}`);
+    show(`${release}: ${group.map(({ backend }) => backendName({ pool, backend })).join(', ')}`);
   const { items } = await client.get('GET /v1/problems');
   if (!items.some(({ code, subject }) => code === 'deployment-failed' && subject === pool)) return;
   remark(`Repeat it with a fix or the previous release.
