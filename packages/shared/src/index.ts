@@ -33,6 +33,7 @@ export * from './outcomes.ts';
 export * from './pins/index.ts';
 export * from './problems.ts';
 export * from './rejections.ts';
+export * from './responses/index.ts';
 export * from './quotas/index.ts';
 export * from './schema/light.ts';
 export * from './splice.ts';

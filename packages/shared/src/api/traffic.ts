@@ -1,5 +1,6 @@
 /** Responses about traffic: time series, traces and failed requests. */
 import Type, { type Static } from 'typebox';
+import type { ResponseRow } from '../responses/index.ts';
 import { array, boolean, integer, map, nullable, number, object, optional, string } from './fields.ts';
 
 const column = (description: string) => array(nullable(number()), `${description} Null if it is not known.`);
@@ -84,11 +85,29 @@ export const TracedRequestSchema = object({ ...requestFields, number: integer('S
 
 export const peerResults = array(object({ id: string(), error: nodeError }), 'The other nodes that were queried.');
 
+export const ResponseSliceSchema = object({
+  ageMs: integer('Age of the latest of these responses.'),
+  revision: integer('The revision of the configuration that was served.'),
+  route: string('`listener/route ID`'),
+  pool: string(),
+  backend: string('Empty for requests that got no backend.'),
+  rows: array(
+    Type.Unsafe<ResponseRow>({
+      type: 'array',
+      prefixItems: [string('Client, or empty for all others.'), string('Group.'), map(integer(), 'Counts by class.')],
+      minItems: 3,
+      maxItems: 3,
+    }),
+  ),
+});
+
 export const PoolOutcomesSchema = object({
+  cursor: optional(string('Internal: with `after`, its value for the next request.')),
   nodes: array(
     object({
       id: string(),
       error: nodeError,
+      responses: optional(array(ResponseSliceSchema, 'Internal: with `after`, the responses since then.')),
       backends: array(
         object({
           backend: string(),
@@ -128,4 +147,5 @@ export type AccessRecord = Static<typeof AccessRecordSchema>;
 export type FailedRequest = Static<typeof FailedRequestSchema>;
 export type TracedRequest = Static<typeof TracedRequestSchema>;
 export type PoolOutcomes = Static<typeof PoolOutcomesSchema>;
+export type ResponseSlice = Static<typeof ResponseSliceSchema>;
 export type Trace = Static<typeof TraceSchema>;

@@ -1,6 +1,7 @@
 /** The traffic counters that proxy threads report to the control thread. */
 import type { Evidence } from '../evidence.ts';
 import type { OutcomeName } from '../outcomes.ts';
+import type { CountedResponse } from '../responses/index.ts';
 import type { KindResult, ReleaseCounter } from './releases.ts';
 
 /** Counters since the thread started. The control thread sums them across threads for Prometheus. */
@@ -159,6 +160,8 @@ export interface RouteCounts {
   readonly counts: Uint32Array;
   /** By `listener/route ID`. Only routes with failures or awaited successes have any. */
   readonly evidence?: readonly (readonly [key: string, evidence: Evidence])[];
+  /** The responses of pools, or a sample of them for a busy route. */
+  readonly responses?: readonly CountedResponse[];
   /** The name of the route of each key, or ''. */
   readonly names: readonly string[];
   readonly listeners: Readonly<Record<string, ListenerCounts>>;
