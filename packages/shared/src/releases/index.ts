@@ -2,3 +2,5 @@
 export { filesCountOf } from './kinds.ts';
 export { PoolTraffic } from './pool-traffic.ts';
 export * from './traffic-verdict.ts';
+export { BAD_RESULTS, Comparison, describeFinding, type Finding } from './comparison.ts';
+export { type BadResult, DOUBT_MAX_MS, type Strength } from './worse.ts';

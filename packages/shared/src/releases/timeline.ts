@@ -1,0 +1,111 @@
+/** The responses of one release over time, for each group. */
+import {
+  addResponses,
+  badResponsesIn,
+  noResponses,
+  type ResponseCounts,
+  type ResponseRow,
+  ResponseTable,
+} from '../responses/index.ts';
+import type { Baseline } from './baseline.ts';
+
+const GROUPS_MAX_COUNT = 2_000;
+/** If a group has more points, its older ones are merged in pairs. */
+const POINTS_MAX_COUNT = 400;
+const CLIENTS_PER_POINT_COUNT = 8;
+/** Bad responses within this time may have one cause, such as a page with thirty images, and are one observation. */
+const BURST_MS = 500;
+
+type Counts = Readonly<ResponseCounts>;
+
+/** The responses of a group in a short period that ended at `atMs`. */
+export interface Point {
+  readonly atMs: number;
+  /** How many independent observations the period can contain. */
+  readonly burstsCount: number;
+  readonly counts: ResponseCounts;
+  /** The part of `counts` that belongs to some of the clients with bad responses. */
+  readonly byClient: Map<string, ResponseCounts>;
+}
+
+export class Timeline {
+  readonly groups = new Map<string, Point[]>();
+  readonly #baseline: Baseline;
+  /** The same responses without their groups. */
+  readonly #clients = new ResponseTable();
+  #lastMs: number | undefined;
+
+  constructor(baseline: Baseline) {
+    this.#baseline = baseline;
+  }
+
+  /** Takes what has happened since the previous call, which may be nothing. */
+  add(rows: readonly ResponseRow[], atMs: number): void {
+    const burstsCount = Math.max(1, Math.floor((atMs - (this.#lastMs ?? atMs)) / BURST_MS));
+    this.#lastMs = atMs;
+    const byClient = new Map<string, ResponseCounts>();
+    for (const [client, narrowest, added] of rows) {
+      const own = addResponses(noResponses(), added);
+      addResponses(byClient.getOrInsertComputed(client, noResponses), own);
+      for (const [group, counts] of this.#baseline.spread(narrowest, own)) {
+        const point = this.#pointOf(group, atMs, burstsCount);
+        if (point === null) continue;
+        addResponses(point.counts, counts);
+        if (client !== '' && badResponsesIn(counts) > 0) addClient(point, client, counts);
+      }
+    }
+    this.#clients.addRows(Array.from(byClient, ([client, counts]) => [client, 'any', counts]));
+  }
+
+  /** Returns the sum of a group, optionally since some time and without one client. */
+  sum(group: string, sinceMs = -Infinity, leftOut: string | null = null): ResponseCounts {
+    const sum = noResponses();
+    for (const point of this.groups.get(group) ?? [])
+      if (point.atMs >= sinceMs) addResponses(sum, without(point, leftOut));
+    return sum;
+  }
+
+  /** Whether any other client has had a response that is not bad. */
+  servesOthersThan(client: string): boolean {
+    const others = this.#clients.total(client);
+    return others.success > 0 || others.total > badResponsesIn(others);
+  }
+
+  #pointOf(group: string, atMs: number, burstsCount: number): Point | null {
+    // Endless paths must not keep out a method, whose name has no slash.
+    if (!this.groups.has(group) && this.groups.size >= GROUPS_MAX_COUNT && group.includes('/')) return null;
+    const points = this.groups.getOrInsertComputed(group, () => []);
+    const last = points.at(-1);
+    if (last?.atMs === atMs) return last;
+    if (points.length >= POINTS_MAX_COUNT) points.unshift(...mergePairs(points.splice(0, POINTS_MAX_COUNT / 2)));
+    const point = { atMs, burstsCount, counts: noResponses(), byClient: new Map() };
+    points.push(point);
+    return point;
+  }
+}
+
+export function without({ counts, byClient }: Point, client: string | null): Counts {
+  const own = client === null ? undefined : byClient.get(client);
+  if (own === undefined) return counts;
+  const rest = { ...counts };
+  for (const name of Object.keys(rest) as (keyof Counts)[]) rest[name] -= own[name];
+  return rest;
+}
+
+/** If there is no room, the client with the fewest bad responses loses its name. */
+function addClient({ byClient }: Point, client: string, counts: Counts): void {
+  addResponses(byClient.getOrInsertComputed(client, noResponses), counts);
+  if (byClient.size <= CLIENTS_PER_POINT_COUNT) return;
+  const [least] = [...byClient].reduce((a, b) => (badResponsesIn(b[1]) <= badResponsesIn(a[1]) ? b : a));
+  byClient.delete(least);
+}
+
+function mergePairs(points: readonly Point[]): Point[] {
+  return points.flatMap((point, at) => {
+    const earlier = points[at - 1];
+    if (at % 2 === 0 || earlier === undefined) return [];
+    addResponses(point.counts, earlier.counts);
+    for (const [client, counts] of earlier.byClient) addClient(point, client, counts);
+    return { ...point, burstsCount: point.burstsCount + earlier.burstsCount };
+  });
+}

@@ -1,0 +1,223 @@
+/**
+ * The rule for `deploy`, `shift` and guards: a release or change is worse if, in some group, a class has a clearly larger
+ * share than it had before, and than the old servers have meanwhile. See README.md.
+ */
+import { EVIDENCE_MIN_COUNT, ERRORS_MIN_COUNT, LATEST_MS, OUTAGE_MS, OUTAGE_RATIO, RISE_MS } from '../harm-rule.ts';
+import { noResponses, parseGroup, type ResponseClass, type ResponseCounts } from '../responses/index.ts';
+import { ALL, type Baseline } from './baseline.ts';
+import { chanceAbove, chanceBeyond, ratioOf, scaled, type Share } from './chance.ts';
+import { findRise, type Rise, samplesOf, worstClientOf } from './rise.ts';
+import type { Timeline } from './timeline.ts';
+
+/** `borrowed` stands for files that only the previous release has. */
+export type BadResult = Exclude<ResponseClass, 'success'> | 'borrowed';
+
+/** Any release may have these shares. */
+const FLOORS: Readonly<Record<BadResult, number>> = {
+  error: 0.02,
+  hang: 0.02,
+  denied: 0.05,
+  refused: 0.05,
+  redirect: 0.05,
+  missing: 0.05,
+  moved: 0.1,
+  borrowed: 0.1,
+};
+const BAD_RESULTS = Object.keys(FLOORS) as BadResult[];
+/** The floor for all errors, if hardly anything is known about the previous release. */
+const UNKNOWN_FLOOR = 0.15;
+const NOISE_FACTOR = 1.5;
+/** The highest chances at which a rise is certain, rejects in the end, is worth a long wait, and is worth a short one. */
+const CHANCES = { certain: 1e-5, likely: 1e-3, suspicious: 0.01, possible: 0.2 };
+export const DOUBT_MAX_MS = 180_000;
+/** How long a group in which nothing works has time to recover. */
+const HOPELESS_MS = 60_000;
+const HOPELESS_RATIO = 0.9;
+const SHORT_DOUBT_MS = RISE_MS + LATEST_MS;
+/** A group with this share of the requests is worth waiting for. */
+const COMMON_RATIO = 0.02;
+
+/**
+ * - `certain`: reject the release.
+ * - `likely`: keep watching, and reject it if the watch has to end.
+ * - `possible`: keep watching, and do not call it proven if the watch has to end.
+ * - `unproven`: waiting has not helped, so only report it.
+ */
+export type Strength = 'certain' | 'likely' | 'possible' | 'unproven';
+
+export interface Worse extends Share {
+  /** It may contain a path. */
+  readonly group: string;
+  readonly result: BadResult;
+  readonly strength: Strength;
+  readonly before: Share;
+  /** When the rise began. */
+  readonly sinceMs: number;
+  /** Most of all requests are affected. */
+  readonly isOutage: boolean;
+  /** A client that has had many such responses, and counts only once. */
+  readonly leftOut: string | null;
+}
+
+export interface Circumstances {
+  readonly nowMs: number;
+  /** The share of all requests that may get a 4xx, if the user has set one. */
+  readonly max4xxRatio?: number | undefined;
+  /** Only with affinity: the share of new visitors that reach the new release, and when sessions last had to move. */
+  readonly affinity?: { readonly newShare: number; readonly movedMs: number } | undefined;
+}
+
+export interface Releases {
+  readonly before: Baseline;
+  /** Empty if there are no old servers. */
+  readonly meanwhile: Timeline;
+  readonly after: Timeline;
+}
+
+interface Suspect extends Releases, Circumstances {
+  readonly group: string;
+  readonly result: BadResult;
+}
+
+const isFailure = (result: BadResult): boolean => result === 'error' || result === 'hang';
+export const is4xx = (result: BadResult): boolean => ['denied', 'refused', 'missing', 'borrowed'].includes(result);
+const shareOf = (counts: Readonly<ResponseCounts>, result: BadResult): Share => ({
+  bad: counts[result],
+  total: counts.total,
+});
+const withNoise = ({ bad, total }: Share): Share => ({ bad: Math.min(total, bad * NOISE_FACTOR), total });
+
+/** A restart logs out the members whose sessions were in the memory of that server. */
+const mayBeLogout = ({ group, result }: Suspect): boolean =>
+  (result === 'redirect' || result === 'denied') && parseGroup(group).hasLogin;
+
+export function isCommon({ groups }: Baseline, group: string): boolean {
+  const totalOf = (name: string): number => groups.get(name)?.total ?? 0;
+  return group.startsWith('UPGRADE') || totalOf(group) >= COMMON_RATIO * totalOf(ALL);
+}
+
+export function findWorse(releases: Releases, circumstances: Circumstances): Worse[] {
+  const found: Worse[] = [];
+  for (const [group, points] of releases.after.groups) {
+    if (group !== ALL && !releases.before.groups.has(group)) continue;
+    for (const result of BAD_RESULTS) {
+      if (!points.some(({ counts }) => counts[result] > 0) || !countsIn(group, result)) continue;
+      const worse = evaluate({ ...releases, ...circumstances, group, result });
+      if (worse !== null) found.push(worse);
+    }
+  }
+  return found;
+}
+
+/** Pages are removed and renamed on purpose, so those classes count only for a whole method. */
+function countsIn(group: string, result: BadResult): boolean {
+  if (group === ALL) return isFailure(result);
+  const { level } = parseGroup(group);
+  if (result === 'missing') return level === 'method' || level === 'scripts';
+  return result === 'moved' || result === 'borrowed' ? level === 'method' : true;
+}
+
+function evaluate(suspect: Suspect): Worse | null {
+  const { group, result, after, affinity, max4xxRatio, nowMs } = suspect;
+  const previous = suspect.before.groups.get(group) ?? noResponses();
+  const before = shareOf(previous, result);
+  const isUnknown = group === ALL && result === 'error' && before.total < EVIDENCE_MIN_COUNT;
+  const floor = isUnknown ? UNKNOWN_FLOOR : result === 'missing' ? (max4xxRatio ?? FLOORS.missing) : FLOORS[result];
+  const limit = Math.max(floor, ratioOf(withNoise(before)));
+
+  const movedMs = affinity !== undefined && mayBeLogout(suspect) ? affinity.movedMs : -Infinity;
+  const points = after.groups.get(group)?.filter(({ atMs }) => atMs > movedMs) ?? [];
+  const worst = worstClientOf(points, result);
+  const leftOut = worst !== null && after.servesOthersThan(worst) ? worst : null;
+  const rise = findRise(samplesOf(points, result, leftOut), limit, nowMs);
+  if (rise === null || ratioOf(rise.latest) <= limit || isExplained(suspect, rise)) return null;
+
+  // If the bad responses come in bursts, those of the previous release would have come in bursts too.
+  const factor = rise.observations / rise.bad;
+  const seen = scaled(rise, factor);
+  const neverWorks = result === 'error' && previous.success + previous.redirect > 0 && hasOnlyFailed(suspect);
+  const shared = sharedByOld(suspect, rise, leftOut);
+  const usual = ratioOf(withNoise(shareOf(suspect.before.groups.get(ALL) ?? previous, result)));
+  const references = isUnknown || neverWorks ? shared : [before, ...shared];
+  const chance =
+    rise.chanceFactor *
+    Math.max(
+      chanceAbove(seen, isFailure(result) ? Math.max(limit, usual) : limit),
+      ...references.map((reference) => chanceBeyond(seen, scaled(withNoise(reference), factor))),
+    );
+  if (chance > CHANCES.possible) return null;
+
+  const all = after.sum(ALL, -Infinity, leftOut);
+  const isOutage = rise.bad > OUTAGE_RATIO * all.total && (result === 'error' || all.success === 0);
+  const strength = strengthOf(suspect, rise, { chance, limit, neverWorks, isOutage });
+  const { bad, total, firstMs: sinceMs } = rise;
+  return { group, result, strength, bad, total, before, sinceMs, isOutage, leftOut };
+}
+
+function hasOnlyFailed({ after, group }: Suspect): boolean {
+  const { error, total, success } = after.sum(group);
+  return error >= total && success === 0;
+}
+
+/** Returns the shares of the old servers during a rise, or just before they left. A single bad response explains nothing. */
+function sharedByOld({ meanwhile, group, result }: Suspect, { firstMs }: Rise, leftOut: string | null): Share[] {
+  return (isFailure(result) ? [group, ALL] : [group])
+    .map((name) => {
+      const lastMs = meanwhile.groups.get(name)?.at(-1)?.atMs ?? firstMs;
+      return shareOf(meanwhile.sum(name, Math.min(firstMs, lastMs - LATEST_MS), leftOut), result);
+    })
+    .filter(({ bad }) => bad > 1);
+}
+
+function isExplained(suspect: Suspect, rise: Rise): boolean {
+  const { group, result, after, meanwhile, affinity, max4xxRatio } = suspect;
+  if (max4xxRatio !== undefined && is4xx(result) && rise.bad <= max4xxRatio * after.sum(ALL, rise.firstMs).total)
+    return true;
+  // Each sound release lacks the hashed files of the other. A real loss goes one way.
+  if (result === 'borrowed') return meanwhile.sum(ALL).borrowed > 0;
+  if (affinity === undefined || affinity.newShare >= 1 || !mayBeLogout(suspect)) return false;
+  // Members stay on the old servers, so the new ones may get only visitors who have some cookie but no session. Then the
+  // shares cannot be compared, but the numbers can.
+  const expected = (meanwhile.sum(group, rise.firstMs)[result] * affinity.newShare) / (1 - affinity.newShare);
+  return rise.bad < EVIDENCE_MIN_COUNT + 2 * expected;
+}
+
+interface Measures {
+  readonly chance: number;
+  readonly limit: number;
+  /** The group has worked before, and has had nothing but errors since. */
+  readonly neverWorks: boolean;
+  readonly isOutage: boolean;
+}
+
+function strengthOf(suspect: Suspect, rise: Rise, measures: Measures): Strength {
+  const { chance, neverWorks, isOutage } = measures;
+  const { nowMs, group, result, before } = suspect;
+  const [ageMs, lastedMs] = [nowMs - rise.firstMs, rise.lastMs - rise.firstMs];
+  const isSteady = ratioOf(rise.latest) > ratioOf(rise) / 2;
+  if (chance <= CHANCES.likely && rise.observations > 1 && isSteady) {
+    if (mayBeLogout(suspect)) return strengthOfLogout(rise, measures, ageMs);
+    const isCertain =
+      (isOutage && lastedMs >= OUTAGE_MS && rise.bad >= ERRORS_MIN_COUNT) ||
+      (chance <= CHANCES.certain && lastedMs >= RISE_MS) ||
+      ageMs >= (neverWorks ? HOPELESS_MS : DOUBT_MAX_MS);
+    return isCertain ? 'certain' : 'likely';
+  }
+  if (ageMs >= DOUBT_MAX_MS || (mayBeLogout(suspect) && isFading(rise))) return 'unproven';
+  if (chance <= CHANCES.suspicious && rise.observations > 1) return 'possible';
+  const waitMs = neverWorks ? HOPELESS_MS : result === 'error' || isCommon(before, group) ? SHORT_DOUBT_MS : 0;
+  return nowMs - rise.lastMs < waitMs ? 'possible' : 'unproven';
+}
+
+/** Members who were logged out log in again, so their share is soon well below all requests, and then keeps falling. */
+function strengthOfLogout(rise: Rise, { chance, limit }: Measures, ageMs: number): Strength {
+  if (isFading(rise)) return 'unproven';
+  const lastedMs = rise.lastMs - rise.firstMs;
+  const isHopeless = ratioOf(rise.latest) >= HOPELESS_RATIO;
+  if (isHopeless && chance <= CHANCES.certain && lastedMs >= HOPELESS_MS) return 'certain';
+  if (ageMs < DOUBT_MAX_MS) return isHopeless && lastedMs >= RISE_MS ? 'likely' : 'possible';
+  const isStillThere = chanceAbove(scaled(rise.latest, rise.observations / rise.bad), limit) <= CHANCES.likely;
+  return isStillThere ? 'certain' : 'unproven';
+}
+
+const isFading = ({ earlier, latest }: Rise): boolean => chanceBeyond(earlier, latest) <= CHANCES.likely;
