@@ -1,6 +1,5 @@
 /** The counters of one backend behind one listener. */
-import { DURATION_BUCKETS_SECONDS, type OutcomeName, type ReleaseCounter } from '@flotilla/shared';
-import type { KindCounts } from './kind-counts.ts';
+import { DURATION_BUCKETS_SECONDS, type OutcomeName } from '@flotilla/shared';
 
 export const CODE_CLASSES = ['none', '1xx', '2xx', '3xx', '4xx', '5xx'] as const;
 /** The index of the first duration bucket in a backend's counts, which start with the status classes. */
@@ -24,13 +23,6 @@ export class BackendStats {
   successCount = 0;
   /** Null until there is an outcome other than success. */
   outcomes: Map<OutcomeName, OutcomeCounts> | null = null;
-  releaseCounts: Map<ReleaseCounter, number> | null = null;
-  kinds: KindCounts | null = null;
-
-  countForRelease(name: ReleaseCounter): void {
-    const counts = (this.releaseCounts ??= new Map<ReleaseCounter, number>());
-    counts.set(name, (counts.get(name) ?? 0) + 1);
-  }
 
   attempt(outcome: OutcomeName): void {
     if (outcome === 'success') this.successCount++;

@@ -15,6 +15,7 @@ import {
   routeSplit,
 } from '@flotilla/shared';
 import { bucketOf, FINAL_STATUS_MIN } from './duration-buckets.ts';
+import { Lane } from './response-sampler.ts';
 
 const { requests: REQUESTS, errors: ERRORS, firstBucket: FIRST_BUCKET } = ROUTE_COUNT;
 const REDIRECT_STATUS_MIN = 300;
@@ -39,6 +40,8 @@ export class RouteCounters {
   isListed = false;
   /** When a request or stream last failed, by `performance.now()`. Infinity if none has. */
   failedMs = Infinity;
+  readonly reads = new Lane();
+  readonly others = new Lane();
   readonly hasPool: boolean;
   readonly #counts = new Array<number>(ROUTE_COUNTS_LENGTH).fill(0);
   readonly #spec: RouteSpec;

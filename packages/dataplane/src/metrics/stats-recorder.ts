@@ -9,6 +9,7 @@ import { STATS_PART_BACKENDS_COUNT, STATS_PART_ROUTES_COUNT } from '../limits.ts
 import { BackendStats, CODE_CLASSES, DURATION_SUM, FIRST_BUCKET, newCounts } from './backend-stats.ts';
 import { bucketOf, FINAL_STATUS_MIN } from './duration-buckets.ts';
 import { EvidenceRecorder } from './evidence-recorder.ts';
+import { ResponseSampler } from './response-sampler.ts';
 import { type CountedRoute, countersOf, type RouteCounters, takeCounts } from './route-counters.ts';
 
 /** The errors of connections that a wrong certificate, protocol or limit causes. Denying a client is not one of them. */
@@ -65,6 +66,7 @@ export class ListenerStats {
   /** The routes with traffic since the previous report. */
   readonly activeRoutes: RouteCounters[] = [];
   readonly evidence = new EvidenceRecorder();
+  readonly responses = new ResponseSampler();
   /** The totals of pruned backends. */
   readonly pruned = { requests: 0, failures: 0 };
   /** The counts of the backends that the previous `prune` did not find. */
@@ -188,6 +190,11 @@ export class StatsRecorder {
         counts = null;
         evidence = [];
       }
+      const responses = listener.responses.take();
+      for (let start = 0; start < responses.length; start += STATS_PART_ROUTES_COUNT) {
+        const part = responses.slice(start, start + STATS_PART_ROUTES_COUNT);
+        yield { ...takeCounts(name, []), responses: part, listeners: {}, revision };
+      }
     }
   }
 
@@ -250,8 +257,6 @@ class StatsPart implements ProxyStats {
   readonly filters: Rows<'filters'> = [];
   readonly gauges: Rows<'gauges'> = [];
   readonly attempts: Rows<'attempts'> = [];
-  readonly releaseCounts: Rows<'releaseCounts'> = [];
-  readonly kinds: Rows<'kinds'> = [];
   readonly failures: Rows<'failures'> = [];
   readonly pruned: Rows<'pruned'> = [];
 
@@ -263,9 +268,7 @@ class StatsPart implements ProxyStats {
   }
 
   addOutcomes(listener: string, pool: string, backend: string, stats: BackendStats): void {
-    const { successCount, outcomes, releaseCounts } = stats;
-    for (const [name, count] of releaseCounts ?? []) this.releaseCounts.push([pool, backend, name, count]);
-    for (const row of stats.kinds?.take(performance.now()) ?? []) this.kinds.push([pool, backend, ...row]);
+    const { successCount, outcomes } = stats;
     if (successCount > 0) this.attempts.push([pool, backend, 'success', successCount]);
     for (const [outcome, { attempts, retried, failed }] of outcomes ?? []) {
       if (attempts > 0) this.attempts.push([pool, backend, outcome, attempts]);

@@ -171,7 +171,7 @@ export class Attempt extends QueuedAttempt implements UpstreamUser, QueuedReques
       this.refuseResponse(ERROR.lengthRequired);
       return true;
     }
-    recordHead(exchange, head.status);
+    recordHead(exchange, head);
     if (this.hedge?.settle(head.status) === 'resumed') return true;
     if (triesOtherRelease(exchange, head) || afterStatus(exchange, head.status, this.#canReplay)) {
       this.cancel();
@@ -221,8 +221,7 @@ export class Attempt extends QueuedAttempt implements UpstreamUser, QueuedReques
     const { exchange } = this;
     const { sender } = this.#host;
     this.cancelTimer();
-    recordHead(exchange, head.status);
-    exchange.trial?.responded(head, null);
+    recordHead(exchange, head);
     if (!sender.switchingHead(head) || !exchange.enter(STATE.tunneling)) return;
     this.#tunnel = new Tunnel(exchange, this, sender);
     exchange.client.startTunnel();

@@ -10,6 +10,7 @@ import { type Failure, renamedPool, Selector } from '../upstream/selector.ts';
 import { authenticatedBackend } from './connection-auth.ts';
 import type { Exchange } from './exchange.ts';
 import { wantsEvents } from './reporting/route-counts.ts';
+import { sampleRequest } from './reporting/sampled-request.ts';
 
 export function choosePool(exchange: Exchange, route: RouteTable): Pool | null {
   const { context, affinity } = exchange.engine;
@@ -21,7 +22,9 @@ export function choosePool(exchange: Exchange, route: RouteTable): Pool | null {
   );
 }
 
-export function chooseFirstBackend({ selector }: Exchange, pool: Pool): Reply | null {
+export function chooseFirstBackend(exchange: Exchange, pool: Pool): Reply | null {
+  const { selector } = exchange;
+  sampleRequest(exchange, pool);
   if (selector.start(pool) === null) return errorReply(ERROR.noBackend);
   selector.countRequest();
   return null;

@@ -21,10 +21,12 @@ import type { ClientSide } from './client.ts';
 import type { HttpEngine } from './engine.ts';
 import { isLegal, STATE, type State, STATE_NAMES } from './states.ts';
 
-/** Counts an attempt by its kind. See `release-trial.ts`. */
-export interface Trial {
-  responded(head: ResponseHead, file: 'served' | 'missing' | null): void;
-  end(outcome: OutcomeName | null): void;
+/** Counts the attempts of a request in the table of responses. See `sampled-request.ts`. */
+export interface Sample {
+  responded(head: ResponseHead): void;
+  /** `outcome` is null for an attempt that has merely lost a race. */
+  retried(outcome: OutcomeName | null): void;
+  end(outcome: OutcomeName): void;
 }
 
 /** The headers that `visibleFields` can add. */
@@ -159,10 +161,12 @@ export class Exchange implements RouteQuery {
   attemptStartedMs = 0;
   /** The status that the backend sent, or 0. Filters may give the client another. */
   attemptStatus = 0;
-  /** Null unless the attempt is followed for a comparison of releases. */
-  trial: Trial | null = null;
   /** Why the attempt, or the wait for one, ended early. */
   interruption: { readonly reason: string; readonly phase: OutcomePhase } | null = null;
+
+  // ---- request/reporting/sampled-request.ts: the table of responses ----
+  /** Null unless the request is counted there. */
+  sample: Sample | null = null;
 
   // ---- request/reporting/log.ts: sampling and phase times ----
   /** Null unless the request is sampled or traced. */

@@ -30,8 +30,8 @@ const INSPECTED = [
 const MAY_DIFFER = [
   // The times and the ID of the request itself.
   /^Exchange\.((started|startedCoarse|attemptStarted|requestDone)Ms|requestId|idField)$/,
-  // Only a sample of the requests is counted by kind.
-  /^Exchange\.trial$/,
+  // Only a sample of the requests is counted in the table of responses.
+  /^Exchange\.sample$/,
   // The history of a connection.
   /\.(requestCount|#sinceMs|idleSinceMs|openedMs|#bytesBefore|#wireBytesBefore)$/,
   /^UpstreamConnection\/SocketWriter\.#bytes$/,

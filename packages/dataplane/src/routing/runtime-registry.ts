@@ -103,8 +103,6 @@ export class RuntimeRegistry {
       locallyDownCount: 0,
       queue: null,
       adaptive: null,
-      nextReadSampleMs: 0,
-      nextOtherSampleMs: 0,
       latest: null,
     });
   }

@@ -127,9 +127,6 @@ export interface PoolWaiting {
   } | null;
   /** What an adaptive pool knows about its requests. Null until it has had one. */
   adaptive: unknown;
-  /** When the next attempts are sampled for a comparison of releases. */
-  nextReadSampleMs: number;
-  nextOtherSampleMs: number;
 }
 
 export interface PickContext {

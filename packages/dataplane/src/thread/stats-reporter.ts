@@ -53,7 +53,7 @@ export class StatsReporter {
     let routesCount = 0;
     for (const routes of this.#stats.takeRouteCounts(revision)) {
       this.#send({ type: 'route-counts', routes });
-      routesCount += routes.keys.length;
+      routesCount += routes.keys.length + (routes.responses?.length ?? 0);
       if (routesCount < STATS_PART_ROUTES_COUNT) continue;
       routesCount = 0;
       yield;

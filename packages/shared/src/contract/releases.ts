@@ -50,12 +50,6 @@ export const KIND_RESULTS = [
 ] as const;
 export type KindResult = (typeof KIND_RESULTS)[number];
 
-/**
- * Further counts of these attempts: the static files that a backend has served, and the responses that commands and leaders
- * of earlier versions must not hold against it, which are 4xx for static files, and redirects to the same page.
- */
-export type ReleaseCounter = 'servedFiles' | 'excused4xx' | 'excusedRedirects';
-
 export const IMAGE_PATH = /\.(png|jpe?g|gif|svg|webp|avif|ico)$/i;
 export const isFilePath = (path: string): boolean =>
   /\.([cm]?js|css|map|wasm|woff2?|[ot]tf)$/i.test(path) || IMAGE_PATH.test(path);

@@ -2,7 +2,6 @@
 import type { Evidence } from '../evidence.ts';
 import type { OutcomeName } from '../outcomes.ts';
 import type { CountedResponse } from '../responses/index.ts';
-import type { KindResult, ReleaseCounter } from './releases.ts';
 
 /** Counters since the thread started. The control thread sums them across threads for Prometheus. */
 export interface ProxyStats {
@@ -38,15 +37,6 @@ export interface ProxyStats {
   readonly errors: readonly (readonly [listener: string, reason: string, count: number])[];
   /** Ended attempts. A backend can have several rows for one outcome. */
   readonly attempts?: readonly (readonly [pool: string, backend: string, outcome: OutcomeName, count: number])[];
-  readonly releaseCounts?: readonly (readonly [pool: string, backend: string, name: ReleaseCounter, count: number])[];
-  /** A kind is forgotten some time after its last request. */
-  readonly kinds?: readonly (readonly [
-    pool: string,
-    backend: string,
-    kind: string,
-    result: KindResult,
-    count: number,
-  ])[];
   /** The failures that clients saw, and the failed attempts that were retried. */
   readonly failures?: readonly (readonly [
     listener: string,
@@ -85,8 +75,6 @@ export function joinStats(parts: readonly ProxyStats[]): ProxyStats {
     retries: parts.flatMap((part) => part.retries),
     errors: parts.flatMap((part) => part.errors),
     attempts: parts.flatMap((part) => part.attempts ?? []),
-    releaseCounts: parts.flatMap((part) => part.releaseCounts ?? []),
-    kinds: parts.flatMap((part) => part.kinds ?? []),
     failures: parts.flatMap((part) => part.failures ?? []),
     pruned: parts.flatMap((part) => part.pruned ?? []),
     drops: parts.flatMap((part) => part.drops ?? []),

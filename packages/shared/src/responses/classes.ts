@@ -38,7 +38,7 @@ export interface CountedResponse {
   readonly outcome: OutcomeName | null;
   /** What has kept the result from the client: another attempt, or a stored response. */
   readonly hiddenBy: 'retry' | 'cache' | null;
-  /** True if the request has been counted before: as a `hang`, or as the `success` of a stream that has now broken. */
+  /** True if the request has been counted before: as a `hang`, or while its long response was still open. */
   readonly isSequel: boolean;
   /** How many requests this one stands for. It is 1 unless its route is busy. */
   readonly weight: number;

@@ -5,6 +5,7 @@
 import type { Feature } from '../../node/feature.ts';
 import { currentTrafficRoutes } from './current-routes.ts';
 import { outcomeRoutes } from './outcome-routes.ts';
+import { ResponseLog } from './response-log.ts';
 import { RouteMetrics } from './route-metrics.ts';
 import { seriesRoutes } from './routes.ts';
 import { TrafficSampler } from './sampler.ts';
@@ -15,17 +16,19 @@ export const traffic: Feature = (node) => {
   const { api, publisher, gate } = node;
   const series = new TrafficSampler(node);
   const routeMetrics = new RouteMetrics(() => gate.member?.host.state);
+  const responses = new ResponseLog();
   publisher.subscribe({
     onRouteCounts(routes) {
       series.window.addRoutes(routes, performance.now());
       routeMetrics.add(routes);
+      responses.add(routes, performance.now());
     },
   });
   return {
     routes: (app) => {
       seriesRoutes(app, { ...api, series });
       currentTrafficRoutes(app, api, () => series.measure());
-      outcomeRoutes(app, node);
+      outcomeRoutes(app, node, responses);
     },
     // The first periodic sample may be seconds away, and traffic before it would be missed.
     attach: () => ({ start: () => void series.measure(), onRouting: () => routeMetrics.invalidate() }),

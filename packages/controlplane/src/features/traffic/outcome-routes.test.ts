@@ -4,7 +4,19 @@ import { expect, it, onTestFinished } from 'vitest';
 import { TestCluster } from '../../testing/index.ts';
 import { NO_STATS } from '../../testing/proxy-thread.ts';
 
-it("sums a pool's attempts for each node, and reports an unknown pool", async () => {
+const RESPONSE = {
+  route: 'web/a',
+  backend: 'b1',
+  group: 'GET /cart',
+  client: '10.0.0.1',
+  result: 'error',
+  outcome: 'server-error',
+  hiddenBy: null,
+  isSequel: false,
+  weight: 2,
+} as const;
+
+it("sums a pool's attempts for each node, returns its responses after a cursor, and reports an unknown pool", async () => {
   const cluster = new TestCluster({ seedConfig: { pools: [{ name: 'api' }] } });
   onTestFinished(() => cluster.close());
   const [first, second] = await cluster.start(2);
@@ -27,5 +39,20 @@ it("sums a pool's attempts for each node, and reports an unknown pool", async ()
       { id: 'n2', error: null, backends: [{ backend: 'b1', counts: { success: 5, 'response-cut': 1 } }] },
     ],
   });
+
+  const read = async (after: string) => (await first!.request(`/v1/pools/api/outcomes?after=${after}`)).body;
+  const report = (pool: string) => {
+    const responses = [{ ...RESPONSE, pool }];
+    const routes = { keys: [], names: [], counts: new Uint32Array(), listeners: {}, revision: 7, responses };
+    second!.thread.send({ type: 'route-counts', routes });
+  };
+  const rows = [['10.0.0.1', 'GET /cart', { total: 2, squares: 4, error: 2 }]];
+  const expected = [{ responses: [] }, { responses: [{ revision: 7, backend: 'b1', rows }] }];
+  for (const pool of ['api', 'other']) report(pool);
+  const { cursor, nodes } = await read('start');
+  expect(nodes).toMatchObject(expected);
+  expect((await read(cursor)).nodes).toMatchObject([{ responses: [] }, { responses: [] }]);
+  report('api');
+  expect((await read(cursor)).nodes).toMatchObject(expected);
   expect((await first!.request('/v1/pools/unknown/outcomes')).status).toBe(404);
 });

@@ -1,7 +1,7 @@
 /** The route for the outcomes of a pool's attempts. The counts are collected from all nodes and need no quorum. */
 import { FlotillaError, type PoolOutcomes, type ProxyStats } from '@flotilla/shared';
 import { closed } from '@flotilla/shared/schema';
-import type { FastifyInstance } from 'fastify';
+import type { FastifyInstance, FastifyRequest } from 'fastify';
 import Type from 'typebox';
 import { idParameter } from '../../api/exchange.ts';
 import { fanOut } from '../../api/fan-out.ts';
@@ -9,9 +9,11 @@ import { peerErrors } from '../../api/peer-errors.ts';
 import { routeGroup } from '../../api/route.ts';
 import type { NodeServices } from '../../node/feature.ts';
 import { SERIES_COLLECT_MS, SERIES_PEER_TIMEOUT_MS } from './limits.ts';
+import type { ResponseLog } from './response-log.ts';
+
+const CURSOR_MAX_CHARS = 8_192;
 
 type NodeOutcomes = PoolOutcomes['nodes'][number];
-type Counts = Record<string, number>;
 
 /** Returns the counts of this node for a pool. `stats` is null if a proxy thread has not responded. */
 export function ownOutcomes(id: string, stats: readonly ProxyStats[] | null, pool: string): NodeOutcomes {
@@ -19,8 +21,30 @@ export function ownOutcomes(id: string, stats: readonly ProxyStats[] | null, poo
   return { id, error, backends: countAttempts(stats ?? [], pool) };
 }
 
-export function outcomeRoutes(app: FastifyInstance, { api: context, gate, publisher }: NodeServices): void {
-  const own = async (pool: string) => ownOutcomes(context.nodeId, await publisher.collectAll(SERIES_COLLECT_MS), pool);
+export function outcomeRoutes(app: FastifyInstance, node: NodeServices, log: ResponseLog): void {
+  const { api: context, gate, publisher } = node;
+  const { nodeId } = context;
+
+  async function own(pool: string, after: string | undefined): Promise<PoolOutcomes> {
+    const outcomes = ownOutcomes(nodeId, await publisher.collectAll(SERIES_COLLECT_MS), pool);
+    // Readers skip a node with an error, so its position must not advance.
+    if (after === undefined || outcomes.error !== null) return { nodes: [outcomes] };
+    const { position, slices } = log.read([pool], positionIn(after, nodeId), performance.now());
+    return { cursor: `${nodeId}:${position}`, nodes: [{ ...outcomes, responses: slices }] };
+  }
+
+  async function ofPeers(request: FastifyRequest, pool: string, after: string | undefined) {
+    const call = (query: string, only?: string) => {
+      const path = `/v1/pools/${pool}/outcomes?here=true${query}`;
+      const options = { method: 'GET', path, timeoutMs: SERIES_PEER_TIMEOUT_MS } as const;
+      return fanOut<Partial<PoolOutcomes>>(context, request, options, only);
+    };
+    if (after === undefined) return call('');
+    const results = await call(`&after=${encodeURIComponent(after)}`);
+    // A node of 0.9.0 rejects `after`.
+    const repeated = results.map(async (result) => (result.code === 'BAD_REQUEST' ? call('', result.id) : result));
+    return (await Promise.all(repeated)).flat();
+  }
 
   routeGroup(app, context, 'observation').add('GET /v1/pools/:name/outcomes', {
     summary: 'How the attempts at each backend of a pool have ended, on each node',
@@ -28,43 +52,47 @@ export function outcomeRoutes(app: FastifyInstance, { api: context, gate, publis
     params: closed({ name: idParameter }),
     querystring: closed({
       here: Type.Optional(Type.Boolean({ description: 'Only this node; for calls between nodes.' })),
+      after: Type.Optional(
+        Type.String({
+          maxLength: CURSOR_MAX_CHARS,
+          description: 'Internal: also return the responses since this `cursor`, or all recent ones for `start`.',
+        }),
+      ),
     }),
     async handle(request) {
       const { name } = request.params as { readonly name: string };
+      const { here, after } = request.query as { readonly here?: boolean; readonly after?: string };
       // A peer may not have applied the change that created the pool yet.
-      if ((request.query as { readonly here?: boolean }).here === true) return { nodes: [await own(name)] };
+      if (here === true) return own(name, after);
       if (gate.member?.host.state.pools.has(name) === false)
         throw new FlotillaError('NOT_FOUND', `pool ${name} does not exist`);
-      const path = `/v1/pools/${name}/outcomes?here=true`;
-      const [local, results] = await Promise.all([
-        own(name),
-        fanOut<Partial<PoolOutcomes>>(context, request, { method: 'GET', path, timeoutMs: SERIES_PEER_TIMEOUT_MS }),
-      ]);
+      const [local, results] = await Promise.all([own(name, after), ofPeers(request, name, after)]);
       const peers = peerErrors(context, results).map(({ id, error }) => {
         const reported = results.find((result) => result.id === id)?.response?.nodes?.[0];
         return reported?.id === id ? reported : { id, error: error ?? 'unknown response', backends: [] };
       });
       const witnesses = new Set(context.views.members().flatMap(({ id, witness }) => (witness ? [id] : [])));
-      return { nodes: [local, ...peers].filter(({ id }) => !witnesses.has(id)) };
+      const nodes = [...local.nodes, ...peers].filter(({ id }) => !witnesses.has(id));
+      if (after === undefined) return { nodes };
+      // A node that has not responded keeps its position.
+      const cursors = [local.cursor, ...results.map(({ response }) => response?.cursor), after].join();
+      return { cursor: nodes.map(({ id }) => `${id}:${positionIn(cursors, id)}`).join(), nodes };
     },
   });
 }
 
+/** Returns a node's position in a cursor, which has the form `ID:POSITION,ID:POSITION`. */
+function positionIn(cursor: string, id: string): string {
+  const entry = cursor.split(',').find((each) => each.startsWith(`${id}:`));
+  return entry?.slice(id.length + 1) ?? '';
+}
+
 function countAttempts(stats: readonly ProxyStats[], wanted: string): NodeOutcomes['backends'] {
-  const backends = new Map<string, { counts: Counts; releaseCounts?: Counts; kinds?: Map<string, Counts> }>();
-  const rowOf = (backend: string) => backends.getOrInsert(backend, { counts: {} });
-  const add = (counts: Counts, name: string, count: number): void => void (counts[name] = (counts[name] ?? 0) + count);
-  for (const { attempts = [], releaseCounts = [], kinds = [] } of stats) {
-    for (const [pool, backend, kind, result, count] of kinds)
-      if (pool === wanted)
-        add((rowOf(backend).kinds ??= new Map<string, Counts>()).getOrInsert(kind, {}), result, count);
-    for (const [pool, backend, name, count] of attempts) if (pool === wanted) add(rowOf(backend).counts, name, count);
-    for (const [pool, backend, name, count] of releaseCounts)
-      if (pool === wanted) add((rowOf(backend).releaseCounts ??= {}), name, count);
+  const backends = new Map<string, Record<string, number>>();
+  for (const [pool, backend, name, count] of stats.flatMap(({ attempts = [] }) => attempts)) {
+    if (pool !== wanted) continue;
+    const counts = backends.getOrInsert(backend, {});
+    counts[name] = (counts[name] ?? 0) + count;
   }
-  return Array.from(backends, ([backend, { kinds, ...counts }]) => ({
-    backend,
-    ...counts,
-    ...(kinds && { kinds: Object.fromEntries(kinds) }),
-  }));
+  return Array.from(backends, ([backend, counts]) => ({ backend, counts }));
 }

@@ -11,6 +11,7 @@ import type { RouteTable } from '../../routing/table.ts';
 import { outcomeOf, outcomeOfStatus } from '../../upstream/ending.ts';
 import { CacheFill, type Lookup, sourceOf, validatorsOf } from './cache-fill.ts';
 import { countFetch } from '../reporting/evidence.ts';
+import { sampleFetch } from '../reporting/sampled-request.ts';
 import { backendHead } from '../forward.ts';
 import { sendSubrequest } from '../subrequest.ts';
 
@@ -43,6 +44,7 @@ export function refresh(lookup: Lookup, hash: number, stale: Entry): void {
     ({ name, value }) => [name, value] as const,
   );
   const count = countFetch(exchange, exchange.route as RouteTable, pool.spec.name);
+  const countResponse = sampleFetch(exchange, exchange.route as RouteTable, pool);
   let status = 0;
   const stop = new AbortController();
   const request = {
@@ -58,6 +60,7 @@ export function refresh(lookup: Lookup, hash: number, stale: Entry): void {
     head(head: ResponseHead, framing, backend) {
       ({ status } = head);
       count(outcomeOfStatus(status));
+      countResponse(outcomeOfStatus(status), status, backend);
       if (head.status === 304 && fill.validated !== null) return void fill.confirm(head, fill.validated);
       fill.head(head, framing, sourceOf(pool, backend));
       if (!fill.isStoring && head.contentLength !== 0) queueMicrotask(() => stop.abort());
@@ -66,7 +69,11 @@ export function refresh(lookup: Lookup, hash: number, stale: Entry): void {
     end: (hasTrailers) => fill.end(hasTrailers),
   })
     .catch(({ cause }: Error) => {
-      if (status === 0) count(outcomeOf({ phase: 'head', reason: String(cause), status: 502 }));
+      if (status === 0) {
+        const outcome = outcomeOf({ phase: 'head', reason: String(cause), status: 502 });
+        count(outcome);
+        countResponse(outcome, 0, null);
+      }
       if (fill.isLeader) fill.refuse('failed', MARK.failing);
     })
     .finally(() => fill.close());

@@ -58,7 +58,7 @@ export function log(exchange: Exchange, bytesOut: number): void {
   if (isShared) counts.attempt(outcome);
   else if (attemptBackend !== null)
     stats.backend(attemptBackend.pool, attemptBackend.id).attempt(attemptOutcome(exchange));
-  exchange.trial?.end(attemptOutcome(exchange));
+  exchange.sample?.end(poolOutcome(exchange, outcome));
   const isFailure = outcome !== 'success' && OUTCOMES[outcome].isFailure;
   if (isFailure) counts.failed(outcome);
   if (route !== null) {
@@ -75,6 +75,12 @@ export function log(exchange: Exchange, bytesOut: number): void {
     writeLine(exchange, outcome, durationMs, bytesOut);
   if (exchange.span !== null) context.spans?.add(spanOf(exchange, exchange.span, durationMs, isFailure));
   if (context.arrivals !== undefined) noteArrival(exchange);
+}
+
+/** Returns how the request has ended at its pool, whatever the cache or a filter has made of that. */
+function poolOutcome(exchange: Exchange, outcome: OutcomeName): OutcomeName {
+  if (exchange.attemptBackend !== null || exchange.interruption !== null) return attemptOutcome(exchange);
+  return exchange.cache?.hidesFailure === true ? 'no-backend' : outcome;
 }
 
 function countCacheEvent({ client: { stats } }: Exchange, event: CacheEvent | null): void {
@@ -100,7 +106,7 @@ function countRetried(exchange: Exchange, { pool, id: backend }: Backend): void 
   const outcome = attemptOutcome(exchange);
   const counts = client.stats.backend(pool, backend);
   counts.attempt(outcome);
-  exchange.trial?.end(outcome);
+  exchange.sample?.retried(outcome);
   if (!OUTCOMES[outcome].isFailure) return;
   counts.retried(outcome);
   engine.retriedAttempts.report(() => {

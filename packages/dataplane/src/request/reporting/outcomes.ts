@@ -6,10 +6,10 @@ import { type OutcomeName, type OutcomePhase, OUTCOMES } from '@flotilla/shared'
 import { grpcDeadlineMs, isGrpcServerError } from '../../http2/grpc.ts';
 import { GAVE_UP_AFTER_MS } from '../../limits.ts';
 import { ERROR, type HttpError } from '../../message/errors.ts';
+import type { ResponseHead } from '../../message/head.ts';
 import { outcomeOf, outcomeOfStatus } from '../../upstream/ending.ts';
 import { recordOutcome } from '../../upstream/outcome.ts';
 import type { Exchange } from '../exchange.ts';
-import { isWorthFollowing, ReleaseTrial } from './release-trial.ts';
 import { isResponseDue, wantsEvents } from './route-counts.ts';
 import { STATE } from '../states.ts';
 
@@ -25,12 +25,13 @@ export function beginAttempt(exchange: Exchange): void {
   exchange.attemptBackend = backend;
   // V8 would allocate memory for a fraction.
   exchange.attemptStartedMs = Math.floor(context.timers.nowMs);
-  if (backend !== null && isWorthFollowing(exchange)) exchange.trial ??= new ReleaseTrial(exchange, backend);
 }
 
 /** Balancing learns of a response at its head, because its body may last for hours. */
-export function recordHead(exchange: Exchange, status: number): void {
+export function recordHead(exchange: Exchange, head: ResponseHead): void {
+  const { status } = head;
   exchange.attemptStatus = status;
+  exchange.sample?.responded(head);
   recordOutcome(exchange.engine.context, exchange.backend, outcomeOfStatus(status));
   exchange.selector.steering?.responded(status);
 }
@@ -74,8 +75,7 @@ export function endSteering(exchange: Exchange): void {
 }
 
 export function forgetAttempt(exchange: Exchange): void {
-  exchange.trial?.end(null);
-  exchange.attemptBackend = exchange.interruption = exchange.trial = null;
+  exchange.attemptBackend = exchange.interruption = null;
   exchange.attemptStatus = 0;
 }
 

@@ -76,8 +76,10 @@ export class Hedge implements UpstreamUser {
     attempt.hedge = null;
     attempt.cancel();
     // An attempt that has merely lost the race has no outcome.
-    if (exchange.interruption === null && exchange.attemptStatus === 0) forgetAttempt(exchange);
-    else logRetried(exchange);
+    if (exchange.interruption === null && exchange.attemptStatus === 0) {
+      exchange.sample?.retried(null);
+      forgetAttempt(exchange);
+    } else logRetried(exchange);
     exchange.selector.returnTo(this.#backend);
     this.#connection.handOver(attempt);
     attempt.assign(this.#connection, true);

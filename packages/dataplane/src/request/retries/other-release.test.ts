@@ -1,8 +1,8 @@
 /** Tests which requests are tried on the other release during a deployment, and what is counted about them. */
 import { type MixedReleases, type PoolSpec, routeId, type RoutingSnapshot } from '@flotilla/shared';
-import { waitFor } from '@flotilla/shared/testing';
 import { describe, expect, it } from 'vitest';
 import { configuredSnapshot, PROTOCOLS, send, type SendOptions, startApp } from '../../testing/configured-proxy.ts';
+import { responseCounts } from '../../testing/counted-responses.ts';
 import { startProxy } from '../../testing/http-fixture.ts';
 import type { InProcessProxy } from '../../testing/in-process-proxy.ts';
 import { affinitySpec, backendSpec } from '../../testing/snapshots.ts';
@@ -11,7 +11,6 @@ import { affinitySpec, backendSpec } from '../../testing/snapshots.ts';
 const startRelease = (name: string, missingStatus = 404) =>
   startApp(({ url = '' }, response) => {
     response.setHeader('set-cookie', `session=${name}`);
-    if (url.endsWith('/hang')) return;
     if (url.startsWith(`/${name}`)) response.end(name);
     else if (missingStatus === 0) response.destroy();
     else response.writeHead(missingStatus, { 'content-type': 'text/html', location: '/login' }).end(`not in ${name}`);
@@ -22,11 +21,6 @@ async function sendTwice({ port }: InProcessProxy, path: string, options: SendOp
   const responses = [await send(port, path, options), await send(port, path, options)];
   return responses.map(({ status, text }) => `${status} ${text}`.trim()).toSorted();
 }
-
-const countsOf = ({ stats }: InProcessProxy) =>
-  Object.fromEntries(
-    (stats.snapshot().kinds ?? []).map(([, id, kind, result, count]) => [`${id} ${kind} ${result}`, count]),
-  );
 
 describe('in a pool with two releases', () => {
   const MIXED = { type: 'servers', pool: 'app', releases: [['b1']], leaving: [] } as const;
@@ -51,13 +45,13 @@ describe('in a pool with two releases', () => {
     expect(await sendTwice(proxy, '/old.js', { protocol })).toEqual(['200 old', '200 old']);
     expect(await sendTwice(proxy, '/new/page', { protocol })).toEqual(['200 new', '404 not in old']);
     expect(await sendTwice(proxy, '/new.css', { protocol, method: 'HEAD' })).toEqual(['200', '200']);
-    expect(countsOf(proxy)).toEqual({
-      'b1 GET /old.js served': 2,
-      'b2 GET /old.js lost': 1,
+    expect(responseCounts(proxy)).toEqual({
+      'b1 GET /old.js success': 2,
+      'b2 GET /old.js borrowed': 1,
       'b1 GET /new/page missing': 1,
-      'b2 GET /new/page served': 1,
-      'b1 HEAD /new.css lost': 1,
-      'b2 HEAD /new.css served': 2,
+      'b2 GET /new/page success': 1,
+      'b1 HEAD /new.css borrowed': 1,
+      'b2 HEAD /new.css success': 2,
     });
   });
 
@@ -84,12 +78,6 @@ describe('in a pool with two releases', () => {
     expect([response.status, response.headers['set-cookie'], old.seen.length]).toEqual([status, cookies, 1]);
   });
 
-  it('counts a request that hangs while it is still open', async () => {
-    const { proxy } = await deploying({ old: { state: 'draining' } });
-    void send(proxy.port, '/orders/17/hang').catch(() => null);
-    await waitFor('the count', () => countsOf(proxy)['b2 GET /orders/*/hang hung'] === 1);
-  });
-
   it('finds a file among three releases, and tries each other one only once', async () => {
     const apps = await Promise.all(['one', 'one', 'two', 'three'].map((name) => startRelease(name)));
     const backends = apps.map(({ port }, slot) => backendSpec(`b${slot + 1}`, { port, slot }));
@@ -110,6 +98,7 @@ describe('in a pool with two releases', () => {
     const { proxy, old, fresh } = await deploying();
     expect((await send(proxy.port, '/neither.js')).status).toBe(404);
     expect([old.seen.length, fresh.seen.length].toSorted((a, b) => a - b)).toEqual([1, 2]);
+    expect(responseCounts(proxy)).toEqual({ [`${old.seen.length === 2 ? 'b1' : 'b2'} GET /neither.js missing`]: 1 });
   });
 
   it.each<[string, Options, SendOptions]>([
@@ -135,28 +124,6 @@ describe('in a pool with two releases', () => {
     const { proxy, attemptsCount } = await deploying();
     await send(proxy.port, path, { headers });
     expect(attemptsCount()).toBe(1);
-  });
-
-  it('counts the kinds of both releases while they are mixed', async () => {
-    const { proxy } = await deploying({ newStatus: 403 });
-    await sendTwice(proxy, '/old', { method: 'POST' });
-    expect(countsOf(proxy)).toEqual({ 'b1 POST /old served': 1, 'b2 POST /old refused': 1 });
-  });
-
-  it.each([
-    [401, 'denied'],
-    [403, 'denied'],
-    [400, 'refused'],
-  ])('counts status %i as %s in a pool with affinity', async (newStatus, result) => {
-    const { proxy } = await deploying({ newStatus, pool: { affinity: affinitySpec() } });
-    await sendTwice(proxy, '/old', { method: 'POST' });
-    expect(countsOf(proxy)).toEqual({ 'b1 POST /old served': 1, [`b2 POST /old ${result}`]: 1 });
-  });
-
-  it('counts a sample of the kinds at other times', async () => {
-    const { proxy } = await deploying({ mixed: [], newStatus: 403 });
-    await send(proxy.port, '/old', { method: 'POST' });
-    expect([{ 'b1 POST /old served': 1 }, { 'b2 POST /old refused': 1 }]).toContainEqual(countsOf(proxy));
   });
 
   it.each([

@@ -15,15 +15,15 @@ const FILE_DESTINATIONS = new Set(['script', 'style', 'worker', 'font']);
 
 /** Takes the head of a backend's response. Returns true if the request must be sent again, to `exchange.backend`. */
 export function triesOtherRelease(exchange: Exchange, response: ResponseHead): boolean {
-  const { trial, selector, engine, pool, path } = exchange;
-  if (trial === null && selector.detouredFrom === null) return false;
+  const { selector, engine, pool, path } = exchange;
+  const { mixedReleases } = engine.context.table();
+  if (mixedReleases.size === 0 && selector.detouredFrom === null) return false;
   const { status } = response;
   const [contentType, location] = [response.field('content-type'), response.field('location')];
   const isFile = asksForFile(exchange);
   const isMissing = isFile && isMissingFile(path, { status, contentType, location });
   const isServed = isFile && !isMissing && (status < 300 || status === 304);
-  trial?.responded(response, isServed ? 'served' : isMissing ? 'missing' : null);
-  const mixed = engine.context.table().mixedReleases.get(pool?.spec.name ?? '') ?? [];
+  const mixed = mixedReleases.get(pool?.spec.name ?? '') ?? [];
   const other = isMissing && mayRepeat(exchange) ? findOther(exchange, mixed) : null;
   if (other !== null) selector.beginDetour(other.pool, other.backend);
   // Any other response than the file comes from the client's own server, which knows its session.
@@ -31,7 +31,7 @@ export function triesOtherRelease(exchange: Exchange, response: ResponseHead): b
 }
 
 /** A wiki has pages such as `/Node.js`, which a browser requests as HTML, and an API has names such as `/files/a.png`. */
-function asksForFile({ head, path }: Exchange): boolean {
+export function asksForFile({ head, path }: Exchange): boolean {
   if (head.method !== 'GET' && head.method !== 'HEAD') return false;
   if (FILE_DESTINATIONS.has(head.field('sec-fetch-dest') ?? '')) return true;
   return isFilePath(path) && !/text\/html|application\/json/.test(head.field('accept') ?? '');
