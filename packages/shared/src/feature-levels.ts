@@ -154,6 +154,7 @@ export const FEATURE_LEVELS = [
       publicRoutes: 'Routes and apps have `public`, without which a write that opens a protected path is refused.',
       provenRoles: 'A backend that returns to service gets no traffic unless it has passed the check of its role.',
       poolDefaults: 'The default health check, the scope of a limit and the removal of private addresses change.',
+      servedPaths: 'A deployment records hashes of the paths that its previous release served.',
       freeWording: 'The digest ignores the messages, summaries and reasons that the state machine words.',
       ownerVersions:
         'The history names the owners that each revision changes, and discarded versions are evicted first.',

@@ -6,7 +6,7 @@ import type { ApiClient } from '../client/index.ts';
 import { apiCommand, type ApiContext, wholeNumber } from '../command-base/index.ts';
 import { FLOTILLA } from '../invocation.ts';
 import { type Column, remark, renderList, renderRecord, show, showDone } from '../output/index.ts';
-import { type ProbeOptions, probeShift, withProbeOptions } from '../releases/index.ts';
+import { describeWorsePaths, type ProbeOptions, probeShift, withProbeOptions } from '../releases/index.ts';
 import { followGuard } from './follow.ts';
 import {
   defaultWatchMs,
@@ -41,7 +41,11 @@ export function guardsCommand(): Command {
     .run(async (context, revision: number | undefined, options: { wait?: boolean; requireHealthy?: boolean }) => {
       const { client, format } = context;
       if (options.wait === true)
-        return follow(context, revision ?? (await only(client, await activeGuards(client), 'guarded change')), options);
+        return void (await follow(
+          context,
+          revision ?? (await only(client, await activeGuards(client), 'guarded change')),
+          options,
+        ));
       if (revision === undefined) {
         const items = await readGuards(client);
         return show(renderList(format, { value: { items }, rows: items, columns: COLUMNS }));
@@ -124,7 +128,10 @@ export function shiftCommand(): Command {
       await probeShift(client, wanted, options);
       const { body } = await client.call('POST /v1/shifts', { query, body: wanted });
       for (const warning of body.warnings ?? []) remark(`warning: ${warning}`);
-      return follow(context, body.revision, options);
+      const { status, cause, shift: moved, startedAt, endedAt } = await follow(context, body.revision, options);
+      if (status !== 'undone' || cause === 'aborted' || moved === null || endedAt === null) return;
+      const undone = { from: moved.from, to, accept: options.accept, tookMs: endedAt - startedAt };
+      for (const line of await describeWorsePaths(client, undone)) remark(line);
     })
     .examples(
       'shift shop.example.com --to shop-v2',
@@ -147,9 +154,10 @@ async function follow(
   context: ApiContext,
   revision: number,
   options: Pick<GuardOptions, 'requireHealthy'>,
-): Promise<void> {
+): Promise<Guard> {
   const guard = await followGuard(context, revision, options);
   if (context.format !== 'table') showDone(context.format, '', guard);
+  return guard;
 }
 
 async function abort({ client, format }: ApiContext, revision: number): Promise<void> {

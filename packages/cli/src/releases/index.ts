@@ -2,4 +2,5 @@
 export * as pages from './pages.ts';
 export { acceptAdvice, type ProbeOptions, withProbeOptions } from './probe-options.ts';
 export { inChunks, Prober } from './prober.ts';
+export { describeWorsePaths } from './shift-paths.ts';
 export { probeShift } from './shift-probes.ts';

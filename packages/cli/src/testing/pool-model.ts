@@ -125,6 +125,7 @@ export class PoolModel {
     const [, , kind, name, part, id, action] = path.split('/');
     if (path === '/live') return { live: true };
     if (kind === 'leases') return this.#lease(method, name ?? '');
+    if (kind === 'deployments' && method === 'GET') return { items: [] };
     if (kind === 'deployments' || part === 'releases' || action === 'release') return this.#record(path, body);
     if (kind === 'pools' && part === undefined)
       return { name, discover: this.discovers ? {} : null, health: { timeoutMs: 1_000, ...health } };

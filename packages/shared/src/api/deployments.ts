@@ -15,6 +15,7 @@ export const DeploymentSchema = object({
   previous: strings('The backends, as `pool/id`, or for a shift the pool, with the previous release. At most 100.'),
   new: strings('The same for the new release.'),
   rejected: strings('The same for a release that was rejected.'),
+  servedPaths: optional(string('Internal: short hashes of the paths that the previous release served.')),
 });
 
 const BackendReleaseSchema = object({

@@ -1,4 +1,4 @@
-/** What the proxy threads know about a deployment, and what they count so that its releases can be compared. */
+/** What the proxy threads know about a deployment, and how they recognize a file that a release lacks. */
 
 /** A pool whose servers have different releases. After an interrupted deployment, there can be more than two. */
 interface MixedServers {
@@ -23,34 +23,7 @@ interface MixedPools {
 
 export type MixedReleases = MixedServers | MixedPools;
 
-/**
- * How an attempt has ended. It is counted by its kind, such as `POST /cart`: always while releases are mixed, and otherwise as a sample.
- *
- * | result | meaning |
- * |---|---|
- * | `served`, `slow` | it has worked, within a second or later |
- * | `redirected` | it was sent to another page within a second |
- * | `failed`, `refused`, `missing` | an error of the backend, a 4xx, or a 404 for anything but a static file |
- * | `denied` | a 401 or 403 in a pool with affinity, whose backends have different visitors |
- * | `hung` | it was still open after three seconds. Its end is counted too |
- * | `abandoned` | the client left before the response |
- * | `lost` | a static file was missing, and the other release has served it |
- */
-export const KIND_RESULTS = [
-  'served',
-  'slow',
-  'redirected',
-  'failed',
-  'refused',
-  'denied',
-  'missing',
-  'hung',
-  'abandoned',
-  'lost',
-] as const;
-export type KindResult = (typeof KIND_RESULTS)[number];
-
-export const IMAGE_PATH = /\.(png|jpe?g|gif|svg|webp|avif|ico)$/i;
+const IMAGE_PATH = /\.(png|jpe?g|gif|svg|webp|avif|ico)$/i;
 export const isFilePath = (path: string): boolean =>
   /\.([cm]?js|css|map|wasm|woff2?|[ot]tf)$/i.test(path) || IMAGE_PATH.test(path);
 

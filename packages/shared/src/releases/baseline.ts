@@ -14,6 +14,8 @@ import {
 
 /** The group that has all responses. */
 export const ALL = 'all';
+/** The group of attempts of which only the outcome is known: TCP connections, and the requests at a node of 0.9.0. */
+export const UNGROUPED = 'ungrouped';
 
 /** A class is normal for a path from this share. A long poll returns early whenever there is news. */
 const NORMAL_RATIO = 0.5;
@@ -52,7 +54,7 @@ export class Baseline {
    */
   spread(group: string, counts: Counts): [group: string, counts: Counts][] {
     this.#refresh();
-    const normal = this.#normal.get(group) ?? [];
+    const normal = group === UNGROUPED ? ['hang'] : (this.#normal.get(group) ?? []);
     const passed = normal.length > 0 ? { ...counts, ...Object.fromEntries(normal.map((name) => [name, 0])) } : counts;
     return [[group, counts], ...[...widerGroups(group), ALL].map((wider): [string, Counts] => [wider, passed])];
   }

@@ -1,6 +1,6 @@
 /** Collects the responses of two releases, or those before and after a change, and applies the rule. Time is a parameter. */
 import { groupPath, isScriptPath, parseGroup, type ResponseRow, widerGroups } from '../responses/index.ts';
-import { ALL, Baseline } from './baseline.ts';
+import { ALL, Baseline, UNGROUPED } from './baseline.ts';
 import { Timeline } from './timeline.ts';
 import { type BadResult, type Circumstances, findWorse, type Strength, type Worse } from './worse.ts';
 
@@ -155,9 +155,6 @@ export function describeFinding(finding: Finding, { target, previous, showsPath 
   const prefix = group === ALL || group === UNGROUPED ? '' : `${name}: `;
   return `${prefix}${counts}${target && ` to ${target}`} ${BAD_RESULTS[result].text}${note}; ${previous} had ${had}`;
 }
-
-/** The group of requests of which only the outcome is known, such as TCP connections. */
-export const UNGROUPED = 'ungrouped';
 
 interface Wording {
   /** The servers or the pool with the new release, or ''. */

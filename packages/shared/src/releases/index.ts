@@ -1,6 +1,7 @@
-/** Compares the real requests of two releases. `flotilla deploy` and the guard of a shift use the same rule. */
-export { filesCountOf } from './kinds.ts';
+/** Decides from real requests whether a release or change is worse. See README.md. */
+export { encodeServedPaths } from './added-paths.ts';
+export { ACCEPTABLE, BAD_RESULTS, Comparison, describeFinding, type Finding } from './comparison.ts';
+export { describeCoverage } from './coverage.ts';
 export { PoolTraffic } from './pool-traffic.ts';
-export * from './traffic-verdict.ts';
-export { BAD_RESULTS, Comparison, describeFinding, type Finding } from './comparison.ts';
+export { decide, hasEnough, hasOldFailed, inspect, type LastOld, type Regression } from './step.ts';
 export { type BadResult, DOUBT_MAX_MS, type Strength } from './worse.ts';

@@ -1,120 +1,124 @@
-/** Adds up the real attempts at the backends of one pool, apart for the previous and the new release. Time is a parameter. */
+/** Sorts what the nodes report about one pool by release, and passes it to the rule. Time is a parameter. */
 import type { ClusterCondition, PoolOutcomes } from '../api/index.ts';
-import type { KindResult } from '../contract/index.ts';
-import { pathPattern } from '../evidence.ts';
 import { type Avoidance, Avoidances, type Bin, type Counts, NO_COUNTS, RISE_MS, sum } from '../harm-rule.ts';
-import { isOutcomeName, OUTCOMES } from '../outcomes.ts';
-import * as kinds from './kinds.ts';
+import { isOutcomeName } from '../outcomes.ts';
+import { addResponses, classOfOutcome, noResponses, type ResponseRow } from '../responses/index.ts';
+import { isAddedPath } from './added-paths.ts';
+import { UNGROUPED } from './baseline.ts';
+import { Comparison, isScriptRow, withoutResults } from './comparison.ts';
 
-type Report = PoolOutcomes['nodes'][number]['backends'][number];
-type Numbers = Readonly<Record<string, number>>;
+type Outcomes = Readonly<Record<string, number>>;
+type NodeOutcomes = PoolOutcomes['nodes'][number];
 
-/** What a backend has done between two samples. */
-interface Growth {
-  counts: Counts;
-  readonly kinds: [kind: string, results: kinds.Results][];
+interface Setup {
+  /** The backends with the previous release. What they did longer ago than their value in ms was another release. */
+  readonly old: ReadonlyMap<string, number>;
+  /** Values of `--accept`. */
+  readonly accepted?: readonly string[] | undefined;
+  /** What the release before the previous one served, from `encodeServedPaths`. */
+  readonly servedPaths?: string | undefined;
 }
-
-interface Release {
-  total: Counts;
-  /** For the previous release, only those of its last `RISE_MS`. For the new one, without the errors of excused kinds. */
-  bins: Bin[];
-}
-
-type Renewed = Release & { readonly sinceMs: number; readonly kinds: kinds.Histories };
 
 export class PoolTraffic {
+  readonly comparison: Comparison;
   /** The backends that have returned with the new release, in that order. */
-  readonly renewed = new Map<string, Renewed>();
-  /** Values of `--accept`, including pages. */
+  readonly renewed = new Map<string, { readonly sinceMs: number; total: Counts }>();
   readonly accepted: readonly string[];
   /** Whether any request has ended since the first sample, or the caller has seen an open one. */
   hasTraffic = false;
-  readonly histories: kinds.AllHistories = { old: new Map(), meanwhile: new Map(), renewed: new Map() };
-  readonly #acceptedPaths: readonly string[];
-  /** The backends that do not count as old, because they are being deployed or may have a broken release. */
-  readonly #excluded = new Set<string>();
-  readonly #byNode = new Map<string, ReadonlyMap<string, Report>>();
-  readonly #old = new Map<string, Release>();
-  /** What the nodes had counted before the first sample. */
-  readonly #earlier = new Map<string, Counts>();
+  /** The value of `after` for the next sample. */
+  cursor = 'start';
+  /** What the previous release has done, including the time before the first sample. */
+  oldTotal = NO_COUNTS;
+  /** What the previous release has done lately, in order. These bins remain when its last server has gone. */
+  oldBins: Bin[] = [];
+  /** How many files one release has supplied for another. */
+  borrowedCount = 0;
+  /** False once no server can supply the scripts of the previous release, which open tabs still request. */
+  hasOldFiles = true;
+  /** When a server last left, so that its sessions had to move. */
+  movedMs = -Infinity;
+  readonly #old: Map<string, number>;
+  readonly #servedPaths: string | undefined;
+  /** By node and backend. */
+  readonly #outcomes = new Map<string, ReadonlyMap<string, Outcomes>>();
+  /** The nodes that have reported responses. Those of 0.9.0 never do, nor does any node for TCP. */
+  readonly #nodesWithResponses = new Set<string>();
   readonly #avoidances = new Avoidances();
   /** The reasons for which nodes have avoided each backend while it had the previous release. */
   readonly #oldReasons = new Map<string, Set<string | null>>();
 
-  constructor(accepted: readonly string[] = []) {
+  constructor({ old, accepted = [], servedPaths }: Setup) {
+    this.#servedPaths = servedPaths;
+    this.#old = new Map(old);
     this.accepted = accepted;
-    const pages = accepted.filter((text) => text.includes('/'));
-    this.#acceptedPaths = pages.map((text) => URL.parse(text, 'http://host')?.pathname ?? text);
+    this.comparison = new Comparison(accepted);
   }
 
   /** Stops counting for a backend. What it has done so far remains part of the baseline. */
   exclude(id: string): void {
-    this.#excluded.add(id);
+    this.#old.delete(id);
   }
 
-  /** Starts counting for the new release. A replacement has had that release since it appeared. */
+  /** Starts counting for the new release. */
   renew(id: string, nowMs: number): void {
-    if (!this.#excluded.has(id)) for (const map of [this.#old, this.#earlier, this.#oldReasons]) map.delete(id);
-    this.#excluded.add(id);
-    this.renewed.set(id, { sinceMs: nowMs, kinds: new Map(), total: NO_COUNTS, bins: [] });
+    this.exclude(id);
+    this.renewed.set(id, { sinceMs: nowMs, total: NO_COUNTS });
   }
 
-  /** Backends that are reported as `pool/backend` count as one, by their pool. */
-  add({ nodes }: PoolOutcomes, atMs: number): void {
-    const growths = new Map<string, Growth>();
-    const growthOf = (id: string) => growths.getOrInsert(id, { counts: NO_COUNTS, kinds: [] });
-    for (const { id: node, backends } of nodes.filter(({ error }) => error === null)) {
-      const previous = this.#byNode.get(node);
-      this.#byNode.set(node, new Map(backends.map((report) => [report.backend, report])));
-      for (const report of backends) {
-        const [backend = ''] = report.backend.split('/');
-        if (previous === undefined && this.#excluded.has(backend)) continue;
-        const [growth, added] = [growthOf(backend), growthBetween(previous?.get(report.backend), report)];
-        growth.kinds.push(...added.kinds);
-        if (previous !== undefined) growth.counts = sum(growth.counts, added.counts);
-        else this.#earlier.set(backend, sum(this.#earlier.get(backend) ?? NO_COUNTS, added.counts));
-        this.hasTraffic ||= previous !== undefined && added.kinds.length > 0;
+  add({ nodes, cursor }: PoolOutcomes, atMs: number): void {
+    this.cursor = cursor ?? this.cursor;
+    const [before, old]: [ResponseRow[], ResponseRow[]] = [[], []];
+    const fresh = new Map(this.renewed.keys().map((id): [string, ResponseRow[]] => [id, []]));
+    for (const node of nodes.filter(({ error }) => error === null)) {
+      const isFirst = !this.#outcomes.has(node.id);
+      for (const { backend, ageMs, rows } of this.#slicesOf(node)) {
+        if (isFirst && ageMs <= (this.#old.get(backend) ?? -1)) before.push(...rows);
+        if (isFirst) continue;
+        this.hasTraffic ||= rows.length > 0;
+        for (const [, , { borrowed = 0 }] of rows) this.borrowedCount += borrowed;
+        (this.#old.has(backend) ? old : fresh.get(backend))?.push(...rows);
       }
     }
-    for (const [id, growth] of growths) if (!this.#excluded.has(id)) this.#addOld(id, growth, atMs);
-    for (const [id, renewed] of this.renewed) this.#addNew(renewed, growthOf(id), atMs);
+    this.oldTotal = sum(this.oldTotal, countsOf([...before, ...old]));
+    if (this.hasOldServers)
+      this.oldBins = [...this.oldBins.filter((bin) => bin.atMs > atMs - RISE_MS), { ...countsOf(old), atMs }];
+    for (const [id, renewed] of this.renewed) {
+      const rows = fresh.get(id) ?? [];
+      renewed.total = sum(renewed.total, countsOf(rows));
+      fresh.set(
+        id,
+        rows.map((row) => (this.#mayBeMissing(row) ? withoutResults(row, ['missing']) : row)),
+      );
+    }
+    this.comparison.addBefore(before);
+    this.comparison.addOld(old, atMs);
+    this.comparison.addNew(fresh, atMs);
   }
 
-  #addOld(id: string, growth: Growth, atMs: number): void {
-    const judged = growth.kinds.filter(([kind]) => !this.#acceptedPaths.includes(kinds.pathOf(kind)));
-    kinds.record(this.histories.old, judged, atMs);
-    if (this.#old.has(id)) kinds.record(this.histories.meanwhile, judged, atMs);
-    const old = this.#old.getOrInsert(id, { total: NO_COUNTS, bins: [] });
-    old.total = sum(old.total, growth.counts);
-    old.bins = [...old.bins.filter((bin) => bin.atMs > atMs - RISE_MS), { ...growth.counts, atMs }];
+  #mayBeMissing(row: ResponseRow): boolean {
+    if (row[2].missing === undefined) return false;
+    if (isScriptRow(row)) return !this.hasOldFiles;
+    return this.#servedPaths !== undefined && isAddedPath(row[1], this.comparison.before, this.#servedPaths);
   }
 
-  /** What the previous release has never served, such as the odd requests of a bot, is no fault of the new one. */
-  #addNew(renewed: Renewed, { counts, kinds: added }: Growth, atMs: number): void {
-    const isExcused = ([kind, results]: Growth['kinds'][number]): boolean => {
-      // A page with an ID cannot be told from the others of its kind, so only its removal is excused.
-      const isRemoved = (path: string) =>
-        pathPattern(path) === kinds.pathOf(kind) && results.missing === kinds.countOf(results);
-      if (this.#acceptedPaths.some((path) => path === kinds.pathOf(kind) || isRemoved(path))) return true;
-      const before = kinds.isExact(kind) ? this.histories.old.get(kind) : undefined;
-      return before !== undefined && !kinds.hasWorked(before.total) && !kinds.hasWorked(results);
-    };
-    const { excused = [], judged = [] } = Object.groupBy(added, (entry) => (isExcused(entry) ? 'excused' : 'judged'));
-    for (const histories of [renewed.kinds, this.histories.renewed]) kinds.record(histories, judged, atMs);
-    if (counts.requests === 0) return;
-    const excusedCount = Math.min(
-      counts.errors,
-      excused.reduce((total, [, { failed }]) => total + failed, 0),
-    );
-    renewed.total = sum(renewed.total, counts);
-    renewed.bins.push({ requests: counts.requests - excusedCount, errors: counts.errors - excusedCount, atMs });
+  /** Returns what a node has counted since its previous report. */
+  #slicesOf({ id, backends, responses = [] }: NodeOutcomes) {
+    const previous = this.#outcomes.get(id);
+    this.#outcomes.set(id, new Map(backends.map(({ backend, counts }) => [backend, counts])));
+    if (responses.length > 0) this.#nodesWithResponses.add(id);
+    if (this.#nodesWithResponses.has(id)) return responses;
+    return backends.map(({ backend, counts }) => ({
+      backend,
+      ageMs: 0,
+      rows: rowsBetween(previous?.get(backend) ?? {}, counts),
+    }));
   }
 
   /** Takes what the nodes report now about the backends that they avoid or limit. */
   addConditions(conditions: ReadonlyMap<string, ClusterCondition['nodes']>, atMs: number): void {
     for (const [id, nodes] of conditions)
-      for (const { avoided } of this.#excluded.has(id) ? [] : nodes)
+      for (const { avoided } of this.#old.has(id) ? nodes : [])
         this.#oldReasons.getOrInsert(id, new Set()).add(avoided);
     this.#avoidances.add(new Map([...conditions].filter(([id]) => this.renewed.has(id))), atMs);
   }
@@ -127,64 +131,32 @@ export class PoolTraffic {
   }
 
   get hasOldServers(): boolean {
-    return this.#old.keys().some((id) => !this.#excluded.has(id));
+    return this.#old.size > 0;
   }
 
   /** All attempts that the nodes have counted for a backend. */
   attempts(id: string): number {
-    const counts = this.#byNode.values().flatMap((reports) => Object.values(reports.get(id)?.counts ?? {}));
+    const counts = this.#outcomes.values().flatMap((backends) => Object.values(backends.get(id) ?? {}));
     return counts.reduce((total, count) => total + count, 0);
-  }
-
-  /** What the previous release has done since the first sample. */
-  get oldTotal(): Counts {
-    return this.#old.values().reduce((total, old) => sum(total, old.total), NO_COUNTS);
   }
 
   get newTotal(): Counts {
     return this.renewed.values().reduce((total, renewed) => sum(total, renewed.total), NO_COUNTS);
   }
-
-  get earlierTotal(): Counts {
-    return this.#earlier.values().reduce(sum, NO_COUNTS);
-  }
-
-  /** What the previous release has done lately, in order. These bins remain when its last server has gone. */
-  get oldBins(): Bin[] {
-    return [...this.#old.values()].flatMap(({ bins }) => bins).sort((a, b) => a.atMs - b.atMs);
-  }
 }
 
-/** An attempt that the proxy has ended shows nothing about the backend. */
-function resultOf(name: string): KindResult | null {
-  // The hedged requests of a cold start would look like an outage. Slowness that lasts shows as an avoidance.
-  if (name === 'upstream-stalled' || name === 'stream-closed' || !isOutcomeName(name)) return null;
-  if (name === 'client-abort') return 'abandoned';
-  const { fault, phase } = OUTCOMES[name];
-  if (fault === 'backend') return 'failed';
-  if (phase !== 'done' && phase !== 'stream') return null;
-  return fault === 'client' ? 'refused' : name === 'redirect' ? 'redirected' : 'served';
+function countsOf(rows: readonly ResponseRow[]): Counts {
+  const { total, error } = rows.reduce((all, [, , counts]) => addResponses(all, counts), noResponses());
+  return { requests: total, errors: error };
 }
 
-/** A count of outcomes that has fallen means that the node has restarted, so that all its counts are new. */
-function growthBetween(previous: Report | undefined, now: Report): Growth {
-  const hasRestarted = Object.entries(previous?.counts ?? {}).some(([name, count]) => (now.counts[name] ?? 0) < count);
-  const before = hasRestarted ? undefined : previous;
-  const grown = (a: Numbers = {}, b: Numbers = {}, name: string): number =>
-    Math.max(0, (b[name] ?? 0) - (a[name] ?? 0));
-  const all = kinds.resultsFrom((result) =>
-    Object.keys(now.counts).reduce(
-      (total, name) => total + (resultOf(name) === result ? grown(before?.counts, now.counts, name) : 0),
-      0,
-    ),
-  );
-  const byKind = Object.entries(now.kinds ?? {}).map(([kind, counts]): Growth['kinds'][number] => [
-    kind,
-    kinds.resultsFrom((result) => grown(before?.kinds?.[kind], counts, result)),
-  ]);
-  const reported: Growth['kinds'] = now.kinds === undefined ? [[kinds.ALL, all]] : byKind;
-  return {
-    counts: { requests: all.served + all.redirected + all.refused + all.failed, errors: all.failed },
-    kinds: reported.filter(([, results]) => kinds.countOf(results) > 0),
-  };
+/** Converts the growth of outcomes. A count that has fallen means that the node has restarted, so all its counts are new. */
+function rowsBetween(previous: Outcomes, now: Outcomes): ResponseRow[] {
+  const hasRestarted = Object.entries(previous).some(([name, count]) => (now[name] ?? 0) < count);
+  return Object.entries(now).flatMap(([name, count]): ResponseRow[] => {
+    const total = count - (hasRestarted ? 0 : (previous[name] ?? 0));
+    const result = name === 'client-abort' ? 'hang' : isOutcomeName(name) ? classOfOutcome(name) : null;
+    if (result === null || total === 0) return [];
+    return [['', UNGROUPED, { total, squares: total, [result]: total, unanswered: result === 'hang' ? total : 0 }]];
+  });
 }

@@ -4,7 +4,7 @@
  */
 import { EVIDENCE_MIN_COUNT, ERRORS_MIN_COUNT, LATEST_MS, OUTAGE_MS, OUTAGE_RATIO, RISE_MS } from '../harm-rule.ts';
 import { noResponses, parseGroup, type ResponseClass, type ResponseCounts } from '../responses/index.ts';
-import { ALL, type Baseline } from './baseline.ts';
+import { ALL, type Baseline, UNGROUPED } from './baseline.ts';
 import { chanceAbove, chanceBeyond, ratioOf, scaled, type Share } from './chance.ts';
 import { findRise, type Rise, samplesOf, worstClientOf } from './rise.ts';
 import type { Timeline } from './timeline.ts';
@@ -131,6 +131,7 @@ function evaluate(suspect: Suspect): Worse | null {
   const leftOut = worst !== null && after.servesOthersThan(worst) ? worst : null;
   const rise = findRise(samplesOf(points, result, leftOut), limit, nowMs);
   if (rise === null || ratioOf(rise.latest) <= limit || isExplained(suspect, rise)) return null;
+  if (mayBeLogout(suspect) && isFading(rise)) return null;
 
   // If the bad responses come in bursts, those of the previous release would have come in bursts too.
   const factor = rise.observations / rise.bad;
@@ -173,6 +174,8 @@ function isExplained(suspect: Suspect, rise: Rise): boolean {
   const { group, result, after, meanwhile, affinity, max4xxRatio } = suspect;
   if (max4xxRatio !== undefined && is4xx(result) && rise.bad <= max4xxRatio * after.sum(ALL, rise.firstMs).total)
     return true;
+  // Outcomes do not tell a removed page from a refusal, or an impatient client from a request that hangs.
+  if (group === UNGROUPED && result !== 'error') return after.sum(group).success > 0;
   // Each sound release lacks the hashed files of the other. A real loss goes one way.
   if (result === 'borrowed') return meanwhile.sum(ALL).borrowed > 0;
   if (affinity === undefined || affinity.newShare >= 1 || !mayBeLogout(suspect)) return false;
@@ -203,7 +206,7 @@ function strengthOf(suspect: Suspect, rise: Rise, measures: Measures): Strength 
       ageMs >= (neverWorks ? HOPELESS_MS : DOUBT_MAX_MS);
     return isCertain ? 'certain' : 'likely';
   }
-  if (ageMs >= DOUBT_MAX_MS || (mayBeLogout(suspect) && isFading(rise))) return 'unproven';
+  if (ageMs >= DOUBT_MAX_MS) return 'unproven';
   if (chance <= CHANCES.suspicious && rise.observations > 1) return 'possible';
   const waitMs = neverWorks ? HOPELESS_MS : result === 'error' || isCommon(before, group) ? SHORT_DOUBT_MS : 0;
   return nowMs - rise.lastMs < waitMs ? 'possible' : 'unproven';
@@ -211,7 +214,6 @@ function strengthOf(suspect: Suspect, rise: Rise, measures: Measures): Strength 
 
 /** Members who were logged out log in again, so their share is soon well below all requests, and then keeps falling. */
 function strengthOfLogout(rise: Rise, { chance, limit }: Measures, ageMs: number): Strength {
-  if (isFading(rise)) return 'unproven';
   const lastedMs = rise.lastMs - rise.firstMs;
   const isHopeless = ratioOf(rise.latest) >= HOPELESS_RATIO;
   if (isHopeless && chance <= CHANCES.certain && lastedMs >= HOPELESS_MS) return 'certain';

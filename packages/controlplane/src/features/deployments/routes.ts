@@ -1,5 +1,5 @@
 /** The API routes with which `flotilla deploy` keeps its record, and with which others read it. */
-import { type Deployment, FlotillaError } from '@flotilla/shared';
+import { type Deployment, FlotillaError, LEVEL_OF } from '@flotilla/shared';
 import { closed } from '@flotilla/shared/schema';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import Type from 'typebox';
@@ -67,6 +67,7 @@ export function deploymentRoutes(app: FastifyInstance, context: ApiContext): voi
     body: EndSchema,
     async handle(request) {
       const { id } = request.params as { id: number };
+      if (context.featureLevel() < LEVEL_OF.servedPaths) delete (request.body as { servedPaths?: string }).servedPaths;
       await propose(request, { type: 'deployment.end', id });
       return viewById(context.host(), id);
     },

@@ -73,14 +73,14 @@ export class GuardLoop {
   }
 
   #compareShifts({ shifts, supervisor }: Term, nodes: readonly string[]): void {
-    const { guards, guardedChanges } = this.#host.state;
+    const { guards, guardedChanges, pools } = this.#host.state;
     supervisor.comparisons.clear();
     for (const revision of shifts.keys()) if (!guardedChanges.has(String(revision))) shifts.delete(revision);
     for (const row of [...guardedChanges.keys()].flatMap((key) => guards.get(key) ?? [])) {
       const { revision, shift } = row;
       if (shift === null) continue;
       const traffic = shifts.getOrInsertComputed(revision, () => new ShiftTraffic(this.#node, row, shift));
-      void traffic.update(nodes);
+      void traffic.update(nodes, shift.percent, Boolean(pools.get(shift.to)?.affinity));
       supervisor.comparisons.set(revision, traffic.comparison);
     }
   }

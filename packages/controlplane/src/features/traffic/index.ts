@@ -4,19 +4,24 @@
  */
 import type { Feature } from '../../node/feature.ts';
 import { currentTrafficRoutes } from './current-routes.ts';
-import { outcomeRoutes } from './outcome-routes.ts';
+import { outcomeRoutes, type OwnOutcomes, ownOutcomesOf } from './outcome-routes.ts';
 import { ResponseLog } from './response-log.ts';
 import { RouteMetrics } from './route-metrics.ts';
 import { seriesRoutes } from './routes.ts';
 import { TrafficSampler } from './sampler.ts';
 
-export { ownOutcomes } from './outcome-routes.ts';
+declare module '../../node/feature-hooks.ts' {
+  interface FeatureHooks {
+    readonly ownOutcomes?: OwnOutcomes;
+  }
+}
 
 export const traffic: Feature = (node) => {
   const { api, publisher, gate } = node;
   const series = new TrafficSampler(node);
   const routeMetrics = new RouteMetrics(() => gate.member?.host.state);
   const responses = new ResponseLog();
+  const ownOutcomes = ownOutcomesOf(node, responses);
   publisher.subscribe({
     onRouteCounts(routes) {
       series.window.addRoutes(routes, performance.now());
@@ -28,11 +33,12 @@ export const traffic: Feature = (node) => {
     routes: (app) => {
       seriesRoutes(app, { ...api, series });
       currentTrafficRoutes(app, api, () => series.measure());
-      outcomeRoutes(app, node, responses);
+      outcomeRoutes(app, node, ownOutcomes);
     },
     // The first periodic sample may be seconds away, and traffic before it would be missed.
     attach: () => ({ start: () => void series.measure(), onRouting: () => routeMetrics.invalidate() }),
     metrics: () => routeMetrics.families(),
+    ownOutcomes,
     recentLoad: () => series.last,
     close: () => series.close(),
   };

@@ -15,24 +15,23 @@ const CURSOR_MAX_CHARS = 8_192;
 
 type NodeOutcomes = PoolOutcomes['nodes'][number];
 
-/** Returns the counts of this node for a pool. `stats` is null if a proxy thread has not responded. */
-export function ownOutcomes(id: string, stats: readonly ProxyStats[] | null, pool: string): NodeOutcomes {
-  const error = stats === null ? 'its proxy threads do not report their counters' : null;
-  return { id, error, backends: countAttempts(stats ?? [], pool) };
+/** Returns the counts of this node for a pool. With `after`, it adds the responses since that cursor. */
+export type OwnOutcomes = (pool: string, after: string | undefined) => Promise<PoolOutcomes>;
+
+export function ownOutcomesOf({ api: { nodeId: id }, publisher }: NodeServices, log: ResponseLog): OwnOutcomes {
+  return async (pool, after) => {
+    const stats = await publisher.collectAll(SERIES_COLLECT_MS);
+    // Readers skip a node with an error, so its position must not advance.
+    if (stats === null)
+      return { nodes: [{ id, error: 'its proxy threads do not report their counters', backends: [] }] };
+    const outcomes = { id, error: null, backends: countAttempts(stats, pool) };
+    if (after === undefined) return { nodes: [outcomes] };
+    const { position, slices } = log.read([pool], positionIn(after, id), performance.now());
+    return { cursor: `${id}:${position}`, nodes: [{ ...outcomes, responses: slices }] };
+  };
 }
 
-export function outcomeRoutes(app: FastifyInstance, node: NodeServices, log: ResponseLog): void {
-  const { api: context, gate, publisher } = node;
-  const { nodeId } = context;
-
-  async function own(pool: string, after: string | undefined): Promise<PoolOutcomes> {
-    const outcomes = ownOutcomes(nodeId, await publisher.collectAll(SERIES_COLLECT_MS), pool);
-    // Readers skip a node with an error, so its position must not advance.
-    if (after === undefined || outcomes.error !== null) return { nodes: [outcomes] };
-    const { position, slices } = log.read([pool], positionIn(after, nodeId), performance.now());
-    return { cursor: `${nodeId}:${position}`, nodes: [{ ...outcomes, responses: slices }] };
-  }
-
+export function outcomeRoutes(app: FastifyInstance, { api: context, gate }: NodeServices, own: OwnOutcomes): void {
   async function ofPeers(request: FastifyRequest, pool: string, after: string | undefined) {
     const call = (query: string, only?: string) => {
       const path = `/v1/pools/${pool}/outcomes?here=true${query}`;

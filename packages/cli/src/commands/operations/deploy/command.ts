@@ -60,7 +60,8 @@ export function deployCommand(): Command {
       '--watch <time>',
       'how long the new release must serve before the last old server goes (default: 15s if the pool has traffic)',
       duration({ plausibleMinMs: 1_000 }),
-    );
+    )
+    .option('--require-healthy', 'exit with 1 if the release is deployed, but unproven');
   return withProbeOptions(command)
     .addOption(new Option('--status', 'instead of deploying, list the deployments of the pool').conflicts('forget'))
     .option('--forget', 'instead of deploying, end the problem of a failed deployment that you have repaired by hand')

@@ -15,6 +15,7 @@ export interface DeployOptions extends ProbeOptions {
   /** True if the user has set `timeout`, which then also applies to a server that seems to have crashed. */
   readonly hasOwnTimeout?: boolean;
   readonly watch?: number;
+  readonly requireHealthy?: boolean;
   readonly only?: readonly string[];
 }
 

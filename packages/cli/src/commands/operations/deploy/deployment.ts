@@ -1,18 +1,20 @@
 /** The steps of a rolling deployment: take servers out of service, run the command, and continue only if they are no worse. */
 import { errorText, onlyOnePasses, sharedServerError } from '@flotilla/shared';
-import { ACCEPTABLE } from '@flotilla/shared/releases';
+import { ACCEPTABLE, encodeServedPaths } from '@flotilla/shared/releases';
 import { FLOTILLA } from '../../../invocation.ts';
-import { backendName, remark, showStep, warn } from '../../../output/index.ts';
+import { remark, warn } from '../../../output/index.ts';
 import { Deadline } from '../../../wait.ts';
 import { BackendControl } from '../backend-state.ts';
 import { type DeployContext, failure, Rejection, settleAll } from './context.ts';
 import { drain, shortageText } from './drain.ts';
 import { Examiner } from './examiner.ts';
+import { readHistory } from './history.ts';
 import { Inventory } from './inventory.ts';
 import type { Ledger } from './ledger.ts';
 import type { Outcome } from './ledger-types.ts';
 import { recoverLeftovers } from './leftovers.ts';
 import { rejectForProbes, rejectForTraffic } from './rejection.ts';
+import { showResult } from './result.ts';
 import * as servers from './servers.ts';
 import { addressOf, type Backend, targetOf } from './servers.ts';
 import { describeMoves } from './standby.ts';
@@ -76,7 +78,7 @@ export class Deployment {
       touched,
       known: [],
       control: this.#cleanup.withCheckpoint(context.checkpoint),
-      watch: new TrafficWatch(context, inventory, this.#unproven),
+      watch: new TrafficWatch(context, inventory, touched, this.#unproven),
       examiner: new Examiner(context, inventory, touched, this.#unproven),
     };
   }
@@ -89,7 +91,7 @@ export class Deployment {
   }
 
   async #deploy(pools: readonly string[]): Promise<void> {
-    const { pool, format, options, watch } = this.#run;
+    const { pool, options, watch } = this.#run;
     try {
       await this.#deployAll(await this.#plan(pools));
       // There is only one further round, because a command that replaces servers may add some each time.
@@ -103,14 +105,19 @@ export class Deployment {
     if (options.only === undefined)
       for (const late of await this.#added())
         this.#unproven.add(`${targetOf(late)} was added late, and is not deployed`);
-    await this.#end({ status: 'deployed', reason: '' });
-    watch.summarize();
-    const [deployed, skipped] = [this.#deployed.map(({ server }) => server.id), [...this.#skipped.values()]];
-    const unproven = [...this.#unproven];
-    for (const text of unproven) remark(`unproven: ${text}`);
-    const listed = (ids: string[]): string => ids.map((backend) => backendName({ pool, backend })).join(', ');
-    const sentence = `deployed ${listed(deployed)}${skipped.length === 0 ? '' : `; skipped ${listed(skipped)}`}`;
-    showStep(format, sentence, { pool, step: 'done', deployed, skipped, unproven });
+    await this.#end({
+      status: 'deployed',
+      reason: '',
+      servedPaths: encodeServedPaths(watch.of(pool).comparison.before),
+    });
+    const summary = watch.summarize();
+    showResult(this.#run, {
+      ...summary,
+      deployed: this.#deployed.map(({ server }) => server.id),
+      skipped: [...this.#skipped.values()],
+      proof: null,
+      gaps: [...this.#unproven],
+    });
   }
 
   async #plan(pools: readonly string[]): Promise<Backend[]> {
@@ -125,14 +132,12 @@ export class Deployment {
     if (onlyOnePasses(health) && first !== undefined && second !== undefined && !(await examiner.canCheck(first)))
       throw failure(`only the master passes the check of pool ${pool}; use maintenance and undrain for each server`);
     const { unfinished, suspects } = await recoverLeftovers(this.#run, pools);
-    for (const address of suspects) touched.add(address);
+    const history = await readHistory(this.#run, inventory.backends);
+    for (const address of [...suspects, ...history.partial]) touched.add(address);
     await settleAll(pools.map((name) => examiner.tolerateSlowCheck(name)));
     await inventory.read();
-    for (const name of pools) watch.of(name);
-    for (const backend of inventory.backends)
-      if (touched.has(addressOf(backend))) watch.of(backend.pool).exclude(backend.id);
-    await watch.sample();
-    return servers.inOrder(selected(this.#run, inventory), unfinished, suspects);
+    await watch.start(pools, history);
+    return servers.inOrder(selected(this.#run, inventory), unfinished, touched);
   }
 
   /** Returns the servers that have joined the pool during the deployment, or have returned to it. */
@@ -261,6 +266,7 @@ export class Deployment {
       await examiner.recordBaseline(turn);
     };
     await settleAll(turns.map(takeOut));
+    await watch.noteLeft(turns.flatMap(({ members }) => members.map(({ backend }) => backend)));
     // The deployed servers have had more requests during the drain.
     const findings = await (isLast ? watch.lastChance(this.#renewed(this.#deployed)) : watch.recheck());
     if (findings.length > 0) {

@@ -1,6 +1,5 @@
 /** Ends the work of a server in all its pools, so that its command can run. */
 import { type BackendUsage, isHealthy } from '@flotilla/shared';
-import { filesCountOf } from '@flotilla/shared/releases';
 import { DRAIN_POLL_MS } from '../../../limits.ts';
 import { remark, warn } from '../../../output/index.ts';
 import { Deadline, poll } from '../../../wait.ts';
@@ -77,11 +76,11 @@ class BackendDrain {
     if (!before.used || before.sticky || !watch.mayHaveOldPages(backend.pool)) return;
     remark(`  ${this.#target}: supplying the files of pages that are still loading`);
     const pause = new Deadline(OLD_PAGES_IDLE_MS);
-    let last = filesCountOf(watch.of(backend.pool).histories.old);
+    let last = watch.of(backend.pool).borrowedCount;
     const haveEnded = async (): Promise<boolean> => {
       checkpoint();
       await watch.sample();
-      const count = filesCountOf(watch.of(backend.pool).histories.old);
+      const count = watch.of(backend.pool).borrowedCount;
       if (count !== last) pause.restart(OLD_PAGES_IDLE_MS);
       last = count;
       return pause.hasPassed;

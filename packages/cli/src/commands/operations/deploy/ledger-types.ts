@@ -25,4 +25,6 @@ export interface Entry {
 export interface Outcome {
   readonly status: 'deployed' | 'rejected' | 'unfinished';
   readonly reason: string;
+  /** What the previous release has served, so that a return to it can be recognized. */
+  readonly servedPaths?: string;
 }

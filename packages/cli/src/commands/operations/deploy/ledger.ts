@@ -86,8 +86,11 @@ export class Ledger {
 
   /** After a success, the release of the `deployed` targets is the one that the next deployment compares with. */
   async end(outcome: Outcome, deployed: readonly string[]): Promise<void> {
-    const body = { ...outcome, reason: shortReason(outcome.reason) };
-    await this.#client.call('POST /v1/deployments/:id/end', { params: { id: this.#id ?? 0 }, body, ...FAILOVER });
+    const { servedPaths: _servedPaths, ...plain } = { ...outcome, reason: shortReason(outcome.reason) };
+    const send = (body: Outcome) =>
+      this.#client.call('POST /v1/deployments/:id/end', { params: { id: this.#id ?? 0 }, body, ...FAILOVER });
+    // A node of 0.9.0 rejects `servedPaths`.
+    if ((await send({ ...outcome, ...plain }).catch(nullOn('BAD_REQUEST'))) === null) await send(plain);
     await this.#markers.end(outcome, deployed);
   }
 

@@ -59,8 +59,11 @@ export async function rejectForTraffic(
     }
   }
   addRestOfRelease(context, deployed, verdicts, findings[0]?.accept ?? '');
-  const acceptable = findings.flatMap(({ accept, page }) => (accept === 'check' ? [] : (page ?? accept)));
-  const objection = { evidence: findings.map(({ text }) => text), acceptable };
+  // Nobody intends errors, so accepting them is no advice.
+  const acceptable = findings.flatMap(({ accept, page }) =>
+    accept === 'check' || accept === 'errors' ? [] : (page ?? accept),
+  );
+  const objection = { evidence: findings.map(({ text }) => text), acceptable, reason: findings[0]?.reason };
   return reject(context, verdicts, 'the new release serves worse than the previous one', objection);
 }
 
@@ -84,7 +87,11 @@ async function reject(
   { format, pool }: DrainContext,
   verdicts: Verdicts,
   headline: string,
-  { evidence, acceptable }: Omit<Objection, 'isTimeout'>,
+  {
+    evidence,
+    acceptable,
+    reason = evidence[0],
+  }: Omit<Objection, 'isTimeout'> & { readonly reason?: string | undefined },
 ): Promise<Error> {
   for (const [turn, { signal, leaves }] of verdicts) await turn.reject(signal, leaves);
   const turns = [...verdicts.keys()];
@@ -109,5 +116,5 @@ async function reject(
     'Repeat the deployment with a fix or the previous release.',
     ...acceptAdvice(acceptable),
   ];
-  return new Rejection(lines.join('\n'), evidence[0] ?? headline);
+  return new Rejection(lines.join('\n'), reason ?? headline);
 }

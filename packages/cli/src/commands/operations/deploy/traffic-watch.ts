@@ -1,22 +1,24 @@
 /** Collects the outcomes of real requests during a deployment, and waits for a verdict on the servers that have returned. */
 import { EVIDENCE_MIN_COUNT } from '@flotilla/shared/harm-rule';
 import {
-  awaitsKind,
   decide,
-  describeKinds,
-  type Regression,
+  describeCoverage,
+  hasEnough,
   hasOldFailed,
   inspect,
   type LastOld,
   PoolTraffic,
+  type Regression,
 } from '@flotilla/shared/releases';
+import { nullOn } from '../../../client/index.ts';
 import { FAILOVER } from '../../../limits.ts';
 import { backendName, remark } from '../../../output/index.ts';
 import { pages } from '../../../releases/index.ts';
 import { Deadline, NotYet, waitFor } from '../../../wait.ts';
 import type { DeployContext } from './context.ts';
+import type { History } from './history.ts';
 import type { Inventory } from './inventory.ts';
-import { type Backend, hasFailed, targetOf } from './servers.ts';
+import { addressOf, type Backend, hasFailed, isServing, targetOf } from './servers.ts';
 import { unlessGone } from './turn.ts';
 
 const POLL_MS = 500;
@@ -24,6 +26,8 @@ const HEALTH_EVERY_MS = 2_000;
 const PROGRESS_EVERY_MS = 3_000;
 /** A release may crash soon after its start, and a small pool would have no old server left by then. */
 const WATCH_DEFAULT_MS = 15_000;
+const DOUBTS_MAX_COUNT = 5;
+const CERTAIN_OUTAGE = { strength: 'certain', waitMs: 0, isDoubt: true, isOutage: true } as const;
 
 export interface PoolFinding extends Omit<Regression, 'accept'> {
   readonly pool: string;
@@ -38,25 +42,52 @@ export interface Step {
   readonly proofDeadline: Deadline | null;
 }
 
+export interface TrafficSummary {
+  /** Set if the deployed pool has had too few requests to prove anything. */
+  readonly shortage: string | null;
+  /** What still looks worse, although it could be chance. */
+  readonly doubts: readonly string[];
+  readonly evidence: readonly string[];
+}
+
 export class TrafficWatch {
   readonly #context: DeployContext;
   readonly #inventory: Inventory;
+  /** The addresses of the servers that may have another release than the previous one. */
+  readonly #touched: ReadonlySet<string>;
   readonly #unproven: Set<string>;
   readonly #pools = new Map<string, PoolTraffic>();
   /** In the last sample, no node reported the uncounted pools, and at least one did not report the incomplete ones. */
   readonly #uncounted = new Set<string>();
   readonly #incomplete = new Set<string>();
+  #history: History | undefined;
   #sampling: Promise<void> | undefined;
 
-  constructor(context: DeployContext, inventory: Inventory, unproven: Set<string>) {
+  constructor(context: DeployContext, inventory: Inventory, touched: ReadonlySet<string>, unproven: Set<string>) {
+    this.#touched = touched;
     this.#context = context;
     this.#inventory = inventory;
     this.#unproven = unproven;
   }
 
+  /** Takes the first sample, which has the time before the deployment. */
+  start(pools: readonly string[], history: History): Promise<void> {
+    this.#history = history;
+    for (const pool of pools) this.of(pool);
+    return this.sample();
+  }
+
   /** Returns the counts of a pool, which is sampled from now on. */
   of(pool: string): PoolTraffic {
-    return this.#pools.getOrInsertComputed(pool, () => new PoolTraffic(this.#context.options.accept));
+    return this.#pools.getOrInsertComputed(pool, () => {
+      const { installedAgoMs, servedPaths } = this.#history ?? {};
+      const untouched = this.#inventory.of(pool).filter((backend) => !this.#touched.has(addressOf(backend)));
+      return new PoolTraffic({
+        old: new Map(untouched.map((backend) => [backend.id, installedAgoMs?.get(targetOf(backend)) ?? Infinity])),
+        accepted: this.#context.options.accept,
+        servedPaths: pool === this.#context.pool ? servedPaths : undefined,
+      });
+    });
   }
 
   /** Callers share a running sample, because counts that arrive out of order would look like a restart. */
@@ -69,10 +100,12 @@ export class TrafficWatch {
     const current = client.get('GET /v1/traffic', FAILOVER);
     const readPool = async ([name, traffic]: [string, PoolTraffic]): Promise<void> => {
       const call = { params: { name }, ...FAILOVER };
-      const [outcomes, { backends }] = await Promise.all([
-        unlessGone(client.get('GET /v1/pools/:name/outcomes', call)),
-        current,
-      ]);
+      const read = (query: { after?: string }) => client.get('GET /v1/pools/:name/outcomes', { ...call, query });
+      // A node of 0.9.0 rejects `after`.
+      const reading = read({ after: traffic.cursor })
+        .catch(nullOn('BAD_REQUEST'))
+        .then((outcomes) => outcomes ?? read({}));
+      const [outcomes, { backends }] = await Promise.all([unlessGone(reading), current]);
       const missing = outcomes?.nodes.filter(({ error }) => error !== null) ?? [];
       const isUncounted = missing.length === (outcomes?.nodes.length ?? 0);
       this.#uncounted[isUncounted ? 'add' : 'delete'](name);
@@ -90,6 +123,17 @@ export class TrafficWatch {
       traffic.addConditions(new Map(conditions), performance.now());
     };
     await Promise.all([current, ...[...this.#pools].map(readPool)]);
+  }
+
+  /** Call it when these backends have gone into maintenance, so that their sessions move and their files are gone. */
+  async noteLeft(left: readonly Backend[]): Promise<void> {
+    await this.sample();
+    for (const [pool, own] of Map.groupBy(left, ({ pool }) => pool)) {
+      const traffic = this.of(pool);
+      const rest = this.#inventory.of(pool).filter(({ id }) => !own.some((backend) => backend.id === id));
+      traffic.movedMs = performance.now();
+      traffic.hasOldFiles = rest.some((backend) => isServing(backend) && !this.#touched.has(addressOf(backend)));
+    }
   }
 
   /** Returns how many attempts a backend has had, or null if a node does not report them. */
@@ -112,9 +156,9 @@ export class TrafficWatch {
       this.#context.checkpoint();
       await Promise.all([this.sample(), health.hasPassed && this.#inventory.read()]);
       if (health.hasPassed) health.restart(HEALTH_EVERY_MS);
-      const findings = this.#findings(lastOld);
+      const findings = this.#findings(lastOld).filter(({ strength, waitMs }) => strength === 'certain' || waitMs > 0);
       const busy = latest.filter(({ pool }) => this.of(pool).hasTraffic);
-      const isEnough = busy.every((backend) => this.#hasEnough(backend, lastOld));
+      const isEnough = busy.every((backend) => hasEnough(this.of(backend.pool), backend.id, lastOld));
       const waitedMs = performance.now() - startMs;
       const decision = decide(findings, { isEnough, lastOld, waitedMs });
       if (typeof decision !== 'string') return decision;
@@ -128,10 +172,6 @@ export class TrafficWatch {
       if (decision === 'wait') return new NotYet(findings[0]?.text ?? '');
       if (proofDeadline?.hasPassed === false && !this.isProven(latest))
         return new NotYet('waiting for real requests, because they failed in the previous deployment');
-      for (const { pool, backends, accept } of findings.filter(({ page }) => page === undefined))
-        this.#unproven.add(
-          `${backends.join(', ')} in pool ${pool} may be worse (${accept}), but too few requests show it`,
-        );
       return [];
     };
     return waitFor<PoolFinding[]>(attempt, {
@@ -149,9 +189,9 @@ export class TrafficWatch {
 
   /** Whether browsers may be loading pages of the previous release, whose files the new one lacks. */
   mayHaveOldPages(pool: string): boolean {
-    const { hasTraffic, earlierTotal } = this.of(pool);
+    const { hasTraffic, oldTotal } = this.of(pool);
     // With `--only`, this is asked before the second sample.
-    return (hasTraffic || earlierTotal.requests > 0) && this.#inventory.of(pool).length > 1 && this.#isHttp(pool);
+    return (hasTraffic || oldTotal.requests > 0) && this.#inventory.of(pool).length > 1 && this.#isHttp(pool);
   }
 
   #isHttp(pool: string): boolean {
@@ -172,9 +212,9 @@ export class TrafficWatch {
    */
   async lastChance(deployed: readonly Backend[]): Promise<PoolFinding[]> {
     const certain = await this.recheck();
-    const doubted = new Set(this.#findings('out').flatMap(({ pool, page }) => (page === undefined ? [] : pool)));
+    const doubted = new Set(this.#findings('out').flatMap(({ pool, waitMs }) => (waitMs > 0 ? pool : [])));
     const latest = deployed.filter(
-      (backend) => this.of(backend.pool).hasTraffic && (doubted.has(backend.pool) || !this.#hasEnough(backend, 'out')),
+      ({ pool, id }) => this.of(pool).hasTraffic && (doubted.has(pool) || !hasEnough(this.of(pool), id, 'out')),
     );
     return certain.length > 0 || latest.length === 0
       ? certain
@@ -185,37 +225,43 @@ export class TrafficWatch {
     return this.of(pool).renewed.get(id)?.total.requests ?? 0;
   }
 
-  #hasEnough(backend: Backend, lastOld: LastOld): boolean {
-    return this.requestsTo(backend) >= EVIDENCE_MIN_COUNT && (lastOld === null || !awaitsKind(this.of(backend.pool)));
-  }
-
   isProven(backends: readonly Backend[]): boolean {
     return backends.reduce((count, backend) => count + this.requestsTo(backend), 0) >= EVIDENCE_MIN_COUNT;
   }
 
-  /** Reports the evidence of each pool, and notes where it is too little. */
-  summarize(): void {
-    for (const [pool, traffic] of this.#pools) {
-      if (traffic.renewed.size === 0 || this.#uncounted.has(pool)) continue;
-      const [now, old] = [traffic.newTotal, traffic.oldTotal];
-      const { compared, unproven } = describeKinds(traffic, performance.now());
-      for (const text of unproven) this.#unproven.add(`pool ${pool}: ${text}`);
-      if (now.requests < EVIDENCE_MIN_COUNT)
-        this.#unproven.add(`pool ${pool} had too few real requests to compare the releases (${now.requests})`);
-      else
-        remark(
+  /** Returns the evidence of all pools, and notes what was not tested. */
+  summarize(): TrafficSummary {
+    const evidence: string[] = [];
+    let shortage: string | null = null;
+    for (const [pool, { renewed, newTotal: now, oldTotal: old, comparison }] of this.#pools) {
+      const tooFew = `pool ${pool} had too few real requests to compare the releases (${now.requests})`;
+      if (now.requests >= EVIDENCE_MIN_COUNT)
+        evidence.push(
           `pool ${pool}: ${now.errors} of ${now.requests} requests failed; the previous release had ${old.errors} of ${old.requests}`,
         );
-      if (compared !== '') remark(`pool ${pool}: compared ${compared}`);
+      else if (pool === this.#context.pool) shortage = tooFew;
+      else if (renewed.size > 0) this.#unproven.add(tooFew);
+      if (renewed.size === 0) continue;
+      const { compared, gone, untried } = describeCoverage(comparison);
+      if (compared !== '') evidence.push(`pool ${pool}: compared ${compared}`);
+      if (gone !== '') this.#unproven.add(`pool ${pool}: the new release has removed or moved ${gone}`);
+      if (untried !== '') this.#unproven.add(`pool ${pool}: nobody has requested ${untried} from the new release`);
     }
+    const doubts = this.#findings(null).flatMap(({ isDoubt, text }) => (isDoubt ? text : []));
+    return { shortage, doubts: doubts.slice(0, DOUBTS_MAX_COUNT), evidence };
+  }
+
+  /** With affinity, returns the share of new visitors that reach the new release. */
+  #newShare(pool: string): number | undefined {
+    if (!this.#inventory.pool(pool).affinity) return undefined;
+    const serving = this.#inventory.of(pool).filter(isServing);
+    return serving.filter(({ id }) => this.of(pool).renewed.has(id)).length / Math.max(1, serving.length);
   }
 
   #findings(lastOld: LastOld): PoolFinding[] {
-    // With `--only`, old servers may keep their sessions in the last step, but no later one could stop the release.
-    const newShare = lastOld === 'out' ? 1 : undefined;
-    const inspection = { isBeforeLast: lastOld !== null, newShare, nowMs: performance.now() };
     return [...this.#pools].flatMap(([pool, traffic]) => {
-      const found = inspect(traffic, inspection);
+      const nameOf = (backend: string): string => backendName({ pool, backend });
+      const found = inspect(traffic, { lastOld, newShare: this.#newShare(pool), nameOf, nowMs: performance.now() });
       // An ejection for errors that the old servers have too says nothing about the release.
       const isExcused = (backend: Backend): boolean =>
         backend.verdict === 'ejected' &&
@@ -225,15 +271,16 @@ export class TrafficWatch {
         .of(pool)
         .filter((each) => traffic.renewed.has(each.id) && each.state === 'enabled' && hasFailed(each))
         .filter((each) => !isExcused(each))
-        .map((each) => ({
-          accept: each.verdict === 'ejected' ? ('errors' as const) : ('check' as const),
-          strength: 'certain' as const,
-          backends: [each.id],
-          isOutage: true,
-          text: `${targetOf(each)} has failed since its deployment: ${each.reason}`,
-        }));
-      const withNames = (text: string): string => text.replace(/[\w-]+/g, (backend) => backendName({ pool, backend }));
-      const named = found.map((finding) => ({ ...finding, text: `pool ${pool}: ${withNames(finding.text)}` }));
+        .map((each) => {
+          const text = `${targetOf(each)} has failed since its deployment: ${each.reason}`;
+          const accept = each.verdict === 'ejected' ? ('errors' as const) : ('check' as const);
+          return { ...CERTAIN_OUTAGE, accept, backends: [each.id], text, reason: text };
+        });
+      const named = found.map((finding) => ({
+        ...finding,
+        text: `pool ${pool}: ${finding.text}`,
+        reason: `pool ${pool}: ${finding.reason}`,
+      }));
       return [...failed, ...named].map((finding) => ({ ...finding, pool }));
     });
   }

@@ -1,5 +1,5 @@
 /** The log commands with which `flotilla deploy` keeps its record. The record of a shift follows from its guard. */
-import { closed, type Given, id, oneOf } from '@flotilla/shared/schema';
+import { closed, type Given, id, oneOf, since } from '@flotilla/shared/schema';
 import Type, { type Static } from 'typebox';
 import { countField, textField } from '../../../state/command-schema.ts';
 import type { Envelope } from '../../../state/commands.ts';
@@ -17,7 +17,11 @@ export const StartSchema = closed({
   /** Records a shift that its probes have stopped before its first step. */
   refusedShift: Type.Optional(closed({ from: id('The pool that keeps the traffic.'), reason })),
 });
-export const EndSchema = closed({ status: oneOf(['deployed', 'rejected', 'unfinished']), reason });
+export const EndSchema = closed({
+  status: oneOf(['deployed', 'rejected', 'unfinished']),
+  reason,
+  servedPaths: since(12, Type.Optional(reason)),
+});
 export const BackendSchema = closed({
   deployment: Type.Optional(countField),
   release: Type.Optional(oneOf(['previous', 'new', 'rejected'])),

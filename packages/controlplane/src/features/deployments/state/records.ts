@@ -113,12 +113,12 @@ function serves({ backends }: State, key: string): boolean {
   return backend !== undefined && isInService(backend.config);
 }
 
-export function applyEnd(context: Context, { id, status, reason }: DeploymentEnd): CommandResult {
+export function applyEnd(context: Context, { id, status, reason, servedPaths }: DeploymentEnd): CommandResult {
   const row = context.state.deployments.get(String(id));
   if (row?.lock === undefined) return refuse(context, 'NOT_FOUND', `there is no deployment ${id}`);
   // The process knows more than the cluster, which may have ended the record when the lock expired.
   if (row.status !== 'running' && row.status !== 'unfinished') return ok(context, false);
-  end(context, row, status, reason);
+  end(context, { ...row, ...(servedPaths !== undefined && { servedPaths }) }, status, reason);
   const outcome = { deployed: 'succeeded', rejected: 'rejected', unfinished: 'stopped' }[status];
   recordAudit(context, `pool ${row.pool}`, `deployment ${outcome}${reason && `: ${reason}`}`);
   review(context);
