@@ -52,6 +52,7 @@ export const REQUESTS: readonly RecordedRequest[] = [
   ['GET', `${BACKEND}/usage`, 200],
   ['GET', `${BACKEND}/usage/own`, 200],
   ['POST', `${BACKEND}/probe`, 200, { body: {} }],
+  ['POST', `${BACKEND}/app-probes`, 200, { body: {} }],
   ['GET', BACKEND, 200],
   ['GET', '/v1/certificates/{site}', 200],
   ['GET', '/v1/certificate-status', 200],
@@ -188,6 +189,7 @@ export const REQUESTS: readonly RecordedRequest[] = [
   ['GET', '/v1/apps', 200],
   ['GET', '/v1/apps/{shop}', 200],
   ['GET', '/v1/apps/{shop}/visits', 200],
+  ['POST', '/v1/apps/{shop}/probes', 200, { body: {} }],
   ['DELETE', '/v1/apps/{shop}?wait=commit', 200],
   ['POST', '/v1/apps/{shop}/rollback?dryRun=true', 200, { body: {} }],
 ];

@@ -161,6 +161,7 @@ export const FEATURE_LEVELS = [
       appSets: 'Apps can be applied as a set, and a directory stores its cluster file as the base of its next version.',
       itemOwners: 'Each secret and uploaded certificate has a recorded owner, and the apps that it is allowed for.',
       assignedCertificates: 'Listeners record which certificates belong to which hosts, and the leader updates apps.',
+      appProbes: 'Apps have `probes`.',
       memberMemory: 'Members announce their memory, which limits the size of the configuration and its history.',
     },
   },

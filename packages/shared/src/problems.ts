@@ -68,6 +68,7 @@ export const PROBLEM_CODES = [
   'login-unrestricted',
   'config-too-large',
   'host-without-route',
+  'probe-failing',
 ] as const;
 
 export type ProblemCode = (typeof PROBLEM_CODES)[number];

@@ -132,6 +132,8 @@ export function resultOf({ ok, status, detail, followed }: BackendProbe): PageRe
   };
 }
 
+export const mayBeLoading = (status: number | null): boolean => status === null || LOADING_STATUSES.has(status);
+
 /** A server error that is not among the statuses of a server that is still loading. */
 export const isCrash = (status: number | null): boolean =>
   status !== null && status >= 500 && !LOADING_STATUSES.has(status);

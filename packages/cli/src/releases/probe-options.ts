@@ -23,7 +23,7 @@ export function withProbeOptions<C extends Command>(command: C): C {
   };
   return command
     .option('--probe <page>', 'another path or URL to request from both releases; repeatable', addPage)
-    .option('--no-probe', 'request no pages')
+    .option('--no-probe', "request no pages, and skip the app's probes")
     .option(
       '--accept <change>',
       `an intended change: a path or URL, or one of ${names.join(', ')}; repeatable`,

@@ -1,11 +1,13 @@
 /** Lets a node run the check of a backend, or load a page from it. */
-import type { BackendProbe, PoolConfig } from '@flotilla/shared';
+import type { BackendProbe, PoolConfig, ProbeOutcome } from '@flotilla/shared';
 import { type ApiClient, ApiError } from '../client/index.ts';
 import { FAILOVER } from '../limits.ts';
 import { GRADES, type Page, type PageResult, resultOf } from './pages.ts';
 
 /** A page that is slow with both releases must not count as one without a response. */
 const PAGE_TIMEOUT_MS = 15_000;
+/** Longer than the probes of an app take, even if the node passes them on to another. */
+const APP_PROBES_TIMEOUT_MS = 20_000;
 const PAGES_AT_ONCE_COUNT = 4;
 /** The backend may be gone, a witness connects to no backend, and an operator may request only some pages. */
 const REFUSALS = new Set(['NOT_FOUND', 'CONFLICT', 'FORBIDDEN']);
@@ -41,6 +43,18 @@ export class Prober {
     const again = await this.#probe(backend, body, PAGE_TIMEOUT_MS);
     const isSteady = again !== null && destinationOf(again) === destination;
     return isSteady ? { ...result, grades: { ...result.grades, destination } } : result;
+  }
+
+  /** Sends the backend the probes of the apps whose routes lead to its pool, or to the one that it `replaces`. */
+  async appProbes({ pool, id }: Target, replaces?: string): Promise<readonly ProbeOutcome[]> {
+    const call = { params: { pool, name: id }, body: { replaces }, repeatAfterMs: APP_PROBES_TIMEOUT_MS };
+    try {
+      return (await this.#client.call('POST /v1/pools/:pool/backends/:name/app-probes', call)).body.items;
+    } catch (error) {
+      // The backend is gone, or the node is too old for any app to have probes.
+      if (error instanceof ApiError && REFUSALS.has(error.code)) return [];
+      throw error;
+    }
   }
 
   async #probe({ pool, id }: Target, body: object, timeoutMs: number): Promise<BackendProbe | null> {

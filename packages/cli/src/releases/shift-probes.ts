@@ -4,6 +4,7 @@ import { CliError } from '../cli-error.ts';
 import type { ApiClient } from '../client/index.ts';
 import { remark } from '../output/index.ts';
 import { poll } from '../wait.ts';
+import { judgeProbes, type ProbeVerdict } from './app-probes.ts';
 import * as pages from './pages.ts';
 import { acceptAdvice, type ProbeOptions } from './probe-options.ts';
 import { inChunks, Prober } from './prober.ts';
@@ -27,7 +28,7 @@ interface Question {
   text?: string;
 }
 
-/** Throws if the new pool serves a page worse than the old one. */
+/** Throws if the new pool serves a page worse than the old one, or fails a probe of the app. */
 export async function probeShift(client: ApiClient, shift: Shift, options: ProbeOptions): Promise<void> {
   const { probe: named = [], accept = [] } = options;
   if (named === false) return remark('unproven: no page was requested, because of --no-probe');
@@ -61,8 +62,28 @@ export async function probeShift(client: ApiClient, shift: Shift, options: Probe
     roundsCount++;
   };
   await poll(round, { everyMs: ROUND_PAUSE_MS, until: () => open.length === 0 || roundsCount === ROUNDS_COUNT });
-  if (open.length > 0) throw await refuse(client, { from, to }, open);
+  const worse = open.map(({ page, text = '' }) => ({ text, path: page.path }));
+  if (worse.length > 0) throw await refuse(client, { from, to }, `serves worse than pool ${from}`, worse);
+  const shifted = new Set(routes.map(({ listener, key }) => `${listener}/${key}`));
+  const verdicts = await runAppProbes(news, async (id) => {
+    const outcomes = await prober.appProbes({ pool: to, id }, from);
+    const own = outcomes.filter(({ route }) => route === null || shifted.has(route));
+    return judgeProbes(own, `${to}/${id}`, accept);
+  });
+  const failed = verdicts.flatMap((verdict) => verdict.failed);
+  if (failed.length > 0) throw await refuse(client, { from, to }, 'fails the probes', failed);
+  for (const text of verdicts.flatMap((verdict) => verdict.unproven)) unproven.add(text);
   for (const text of unproven) remark(`unproven: ${text}`);
+}
+
+/** Returns the last verdict of each server. Those that fail are probed again. */
+async function runAppProbes(ids: readonly string[], probe: (id: string) => Promise<ProbeVerdict>) {
+  const verdicts = new Map<string, ProbeVerdict>();
+  const open = (): string[] => ids.filter((id) => verdicts.get(id)?.failed.length !== 0);
+  let roundsCount = 0;
+  const round = (): Promise<void> => inChunks(open(), async (id) => void verdicts.set(id, await probe(id)));
+  await poll(round, { everyMs: ROUND_PAUSE_MS, until: () => open().length === 0 || ++roundsCount === ROUNDS_COUNT });
+  return [...verdicts.values()];
 }
 
 async function shiftedPages(
@@ -94,14 +115,19 @@ async function serversOf(client: ApiClient, pool: string): Promise<string[]> {
 }
 
 /** Records the refusal, so that it is announced, and returns the error. */
-async function refuse(client: ApiClient, { from, to }: { from: string; to: string }, worse: readonly Question[]) {
-  const evidence = worse.flatMap(({ text }) => text ?? []).slice(0, EVIDENCE_MAX_COUNT);
+async function refuse(
+  client: ApiClient,
+  { from, to }: { from: string; to: string },
+  predicate: string,
+  worse: readonly { readonly text: string; readonly path: string }[],
+): Promise<CliError> {
+  const evidence = worse.map(({ text }) => text).slice(0, EVIDENCE_MAX_COUNT);
   const reason = (evidence[0] ?? '').slice(0, REASON_MAX_CHARS).toWellFormed();
   await client.call('POST /v1/deployments', { body: { pool: to, refusedShift: { from, reason } } });
   const lines = [
-    `pool ${to} serves worse than pool ${from}, so nothing was shifted:`,
+    `pool ${to} ${predicate}, so nothing was shifted:`,
     ...evidence.map((text) => `  ${text}`),
-    ...acceptAdvice(worse.map(({ page }) => page.path)),
+    ...acceptAdvice(worse.map(({ path }) => path)),
   ];
   return new CliError(EXIT.failure, lines.join('\n'));
 }

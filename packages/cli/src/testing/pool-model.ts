@@ -1,6 +1,6 @@
 /** A model of the API that a deployment uses. Its backends are idle, and their states take effect at once. */
 import { text } from 'node:stream/consumers';
-import type { BackendHealth, BackendRelease, BackendState, BackendUsage } from '@flotilla/shared';
+import type { BackendHealth, BackendRelease, BackendState, BackendUsage, ProbeOutcome } from '@flotilla/shared';
 import { ApiClient, parseServers } from '../client/index.ts';
 import { serve } from './stub-api.ts';
 
@@ -46,6 +46,7 @@ export class PoolModel {
   load?: (backend: ModelBackend) => Readonly<Record<string, number>>;
   /** Returns the facts in which a backend differs from an idle one whose state all nodes have confirmed. */
   usage?: (backend: ModelBackend) => Partial<BackendUsage>;
+  appProbes?: (backend: ModelBackend) => readonly Partial<ProbeOutcome>[];
   /** Whether the pools get their backends from DNS. */
   discovers = false;
   /** Runs after each request has taken effect. */
@@ -133,6 +134,7 @@ export class PoolModel {
     if (kind === 'pools') {
       const backend = this.backends.find((each) => each.pool === name && each.id === id);
       if (action === 'probe' && !this.hasProbes) return undefined;
+      if (action === 'app-probes') return backend && { items: this.appProbes?.(backend) ?? [] };
       return backend && this.#backend(backend, action, body);
     }
     const pools = [...Map.groupBy(this.backends, ({ pool }) => pool)].map(([pool, backends]) => ({

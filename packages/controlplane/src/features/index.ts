@@ -28,6 +28,7 @@ import { notifications } from './notifications/index.ts';
 import { overload } from './overload/index.ts';
 import { permits } from './permits/index.ts';
 import { plugins } from './plugins/index.ts';
+import { probes } from './probes/index.ts';
 import { problems } from './problems/index.ts';
 import { providers } from './providers/index.ts';
 import { limitUsage, quotas } from './quotas/index.ts';
@@ -90,4 +91,5 @@ export const FEATURES: readonly Feature[] = [
   tokens,
   teams,
   apps,
+  probes,
 ];

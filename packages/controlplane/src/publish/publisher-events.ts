@@ -8,6 +8,7 @@ import type {
   LimitUsage,
   LoginReply,
   LoginRequest,
+  ProbeReply,
   RouteCounts,
 } from '@flotilla/shared';
 import type { ListenerReport } from './thread-link.ts';
@@ -28,6 +29,7 @@ export interface PublisherEvents {
   readonly onLimitUsage?: (limits: readonly LimitUsage[], periodMs: number) => void;
   /** A thread needs the record of a login, and waits for `respond` until the Unix time `untilMs`. */
   readonly onLogin?: (request: LoginRequest, untilMs: number, respond: (reply: LoginReply | null) => void) => void;
+  readonly onProbeReply?: (reply: ProbeReply) => void;
   readonly onListener?: (threadId: number, report: ListenerReport) => void;
   /** The result of `ports` has changed. */
   readonly onPorts?: () => void;

@@ -15,6 +15,7 @@ import {
   joinStats,
   type LoginReply,
   NO_HEALTH_OVERLAY,
+  type ProbeCommand,
   type ProxyStats,
   type ProxyToControl,
   type RemovedNames,
@@ -274,6 +275,11 @@ export class Publisher {
     this.#post({ type: 'collect-busiest', id, host, limit });
   }
 
+  /** One thread serves all probes: see `onProbeReply`. */
+  postProbe(command: ProbeCommand): void {
+    this.#links.values().next().value?.post(command);
+  }
+
   async whenThreadsEnded(): Promise<void> {
     await Promise.all(Array.from(this.#links.values(), ({ ended }) => ended));
   }
@@ -365,6 +371,10 @@ export class Publisher {
         for (const events of this.#subscribers) events.onLogin?.(message.request, message.untilMs, respond);
         break;
       }
+      case 'probe-opened':
+      case 'probe-closed':
+        for (const events of this.#subscribers) events.onProbeReply?.(message);
+        break;
       case 'drained':
         link.drained = message.connections;
         break;

@@ -7,6 +7,7 @@ import type { ListenerStats } from '../metrics/stats-recorder.ts';
 import type { ListenerTable, RouteTable } from '../routing/table.ts';
 import type { Wire } from '../wire/wire.ts';
 import type { DataplaneContext } from './context.ts';
+import type { Probe } from './probe.ts';
 
 /** The addresses of a connection, taken from the socket or from the PROXY header of a trusted peer. */
 export interface Endpoints {
@@ -83,6 +84,8 @@ export interface Accepted {
   readonly endpoints: Endpoints;
   readonly tls: TlsIdentity | null;
   readonly context: DataplaneContext;
+  /** Set only if this node has opened the connection itself, for a probe of an app. */
+  readonly probe?: Probe;
   /** Applies only to raw streams. By default, the port is not changed. */
   readonly backendPort?: PortMapping;
   /**

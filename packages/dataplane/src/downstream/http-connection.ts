@@ -1,5 +1,6 @@
 /** The base class of HTTP/1.1 and HTTP/2 client connections. It describes the client and its listener to requests. */
 import { type Accepted, proxiedAddresses, type ProxiedAddresses, type TlsIdentity } from '../base/connection.ts';
+import type { Probe } from '../base/probe.ts';
 import type { Field } from '../message/field.ts';
 import type { ListenerStats } from '../metrics/stats-recorder.ts';
 import { engineOf, type HttpEngine } from '../request/engine.ts';
@@ -12,6 +13,7 @@ export class HttpConnection {
   readonly certificateField: Field | null;
   readonly stats: ListenerStats;
   readonly engine: HttpEngine;
+  readonly probe: Probe | null;
   cutReason = '';
   protected readonly accepted: Accepted;
 
@@ -22,6 +24,7 @@ export class HttpConnection {
     this.certificateField = clientCertificateField(accepted.tls);
     this.stats = accepted.listener.stats;
     this.engine = engineOf(accepted.context);
+    this.probe = accepted.probe ?? null;
   }
 
   get tls(): TlsIdentity | null {

@@ -3,6 +3,7 @@
  * uses. `response-writer.ts` writes the response.
  */
 import type { OpenRequest, ProxiedAddresses, TlsIdentity } from '../base/connection.ts';
+import type { Probe } from '../base/probe.ts';
 import { type DecodedField, KIND, regularFields } from '../http2/decoded-field.ts';
 import { grpcDeadlineMs, isGrpc } from '../http2/grpc.ts';
 import { CODE } from '../http2/protocol.ts';
@@ -27,6 +28,7 @@ export interface StreamClient {
   readonly remoteAddress: string;
   readonly scheme: 'http' | 'https';
   readonly certificateField: Field | null;
+  readonly probe: Probe | null;
   readonly stats: ListenerStats;
   readonly engine: HttpEngine;
   readonly history: ClientHistory;
@@ -45,6 +47,7 @@ export class ServerStream implements ClientSide, StreamUser, RequestTraits {
   readonly remoteAddress: string;
   readonly scheme: 'http' | 'https';
   readonly certificateField: Field | null;
+  readonly probe: Probe | null;
   readonly stats: ListenerStats;
   /** Always false, because HTTP/2 announces a close with GOAWAY rather than in a response. */
   readonly isEnding = false;
@@ -76,6 +79,7 @@ export class ServerStream implements ClientSide, StreamUser, RequestTraits {
     this.remoteAddress = client.remoteAddress;
     this.scheme = client.scheme;
     this.certificateField = client.certificateField;
+    this.probe = client.probe;
     this.stats = client.stats;
     this.out = new ResponseWriter(stream, this);
     this.#sinceMs = client.engine.context.timers.nowMs;

@@ -22,7 +22,7 @@ const UNKNOWN_CLIENT = '0.0.0.0';
 
 export function accept(exchange: Exchange): Reply | null {
   const { head, listener, client, engine } = exchange;
-  exchange.trusted = listener.trustsProxy(client.remoteAddress);
+  exchange.trusted = client.probe === null && listener.trustsProxy(client.remoteAddress);
   const received = head.fields;
   const forged = forgedMask(exchange.trusted);
   // The head itself is edited, so that conditions, filters and the backend all see the same fields.
@@ -37,7 +37,7 @@ export function accept(exchange: Exchange): Reply | null {
   if (shedRatio > 0 && engine.context.random() < shedRatio) return errorReply(ERROR.overload);
   if (head.maxForwards === 0) return maxForwardsReply(head, received);
   if (isLoop(exchange)) return errorReply(ERROR.loop);
-  startTrace(exchange);
+  if (client.probe === null) startTrace(exchange);
   exchange.upgradeRequested = mayUpgrade(head);
   return null;
 }

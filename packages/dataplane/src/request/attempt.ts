@@ -23,6 +23,7 @@ import { triesOtherRelease } from './retries/other-release.ts';
 import {
   beginAttempt,
   interruptAttempt,
+  judgedBackend,
   noteConnectFailure,
   recordBrokenResponse,
   recordHead,
@@ -335,7 +336,7 @@ export class Attempt extends QueuedAttempt implements UpstreamUser, QueuedReques
     if (routeTimeLeftMs(this.exchange) <= 0) return this.fail(ERROR.upstreamTimeout);
     this.cancel();
     interruptAttempt(this.exchange, ERROR.upstreamTimeout.reason);
-    recordOutcome(this.exchange.engine.context, this.exchange.backend, 'upstream-timeout');
+    recordOutcome(this.exchange.engine.context, judgedBackend(this.exchange), 'upstream-timeout');
     this.#tryAnother('timeout', ERROR.upstreamTimeout);
   }
 

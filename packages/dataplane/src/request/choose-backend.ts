@@ -9,11 +9,14 @@ import type { Backend, Pool, RouteTable } from '../routing/table.ts';
 import { type Failure, renamedPool, Selector } from '../upstream/selector.ts';
 import { authenticatedBackend } from './connection-auth.ts';
 import type { Exchange } from './exchange.ts';
+import { destinationPool, isForOneBackend } from './probe.ts';
 import { wantsEvents } from './reporting/route-counts.ts';
 import { sampleRequest } from './reporting/sampled-request.ts';
 
 export function choosePool(exchange: Exchange, route: RouteTable): Pool | null {
   const { context, affinity } = exchange.engine;
+  const { probe } = exchange.client;
+  if (probe !== null) return destinationPool(exchange, route, probe) ?? route.pool(context.random);
   const shares = route.stickyShares();
   if (shares === null) return route.pool(context.random);
   return drawPool(
@@ -24,7 +27,7 @@ export function choosePool(exchange: Exchange, route: RouteTable): Pool | null {
 
 export function chooseFirstBackend(exchange: Exchange, pool: Pool): Reply | null {
   const { selector } = exchange;
-  sampleRequest(exchange, pool);
+  if (exchange.client.probe === null) sampleRequest(exchange, pool);
   if (selector.start(pool) === null) return errorReply(ERROR.noBackend);
   selector.countRequest();
   return null;
@@ -80,8 +83,13 @@ export class RequestSelector extends Selector implements RequestFacts {
     return this.#exchange.client.endedMs;
   }
 
-  protected override get facts(): RequestFacts {
-    return this;
+  protected override get facts(): RequestFacts | null {
+    return this.#exchange.client.probe === null ? this : null;
+  }
+
+  /** A new server is probed while it is in maintenance. */
+  override hasLostBackend(): boolean {
+    return !isForOneBackend(this.#exchange.client.probe) && super.hasLostBackend();
   }
 
   override get path(): string {
@@ -118,6 +126,8 @@ export class RequestSelector extends Selector implements RequestFacts {
 
   protected pick(pool: Pool): Backend | null {
     const exchange = this.#exchange;
+    const { probe } = exchange.client;
+    if (probe !== null) return this.#pickForProbe(pool, probe.destination?.backend ?? null);
     const authenticated = exchange.own === null ? null : authenticatedBackend(exchange, pool);
     if (authenticated !== null) return authenticated;
     const { affinity } = pool.spec;
@@ -129,6 +139,12 @@ export class RequestSelector extends Selector implements RequestFacts {
     return choice.backend;
   }
 
+  /** A probe has no sticky session, which would keep a drain waiting forever. */
+  #pickForProbe(pool: Pool, backend: string | null): Backend | null {
+    if (backend === null) return pool.pick(this);
+    return this.tried.length === 0 ? pool.backend(backend) : null;
+  }
+
   /** The route's new pool takes over, unless it has both other backends and other rules. */
   protected successorOf(deleted: Pool): Pool | null {
     const exchange = this.#exchange;
@@ -136,8 +152,8 @@ export class RequestSelector extends Selector implements RequestFacts {
     const newest = client.listener();
     // The connections of a removed listener keep their pools while they drain.
     if (newest === listener) return deleted.latest;
-    // Another pool of the split may have filters that this request has not passed.
-    if (exchange.drawnPool !== null) return null;
+    // Another pool of the split may have filters that this request has not passed, and a probe must stay in its app.
+    if (exchange.drawnPool !== null || client.probe !== null) return null;
     const located = newest.locate(exchange);
     if (typeof located === 'string' || located.route === null) return null;
     const hasSameRules =

@@ -1,5 +1,6 @@
 /** The pipeline's interface to the client. Implemented by an HTTP/1.1 connection and by an HTTP/2 stream. */
 import type { ProxiedAddresses, TlsIdentity } from '../base/connection.ts';
+import type { Probe } from '../base/probe.ts';
 import type { Field } from '../message/field.ts';
 import type { ResponseOutput } from '../message/message-writer.ts';
 import type { ListenerStats } from '../metrics/stats-recorder.ts';
@@ -13,6 +14,8 @@ export interface ClientSide {
   /** X-Forwarded-Client-Cert, or null if the client has no verified certificate. */
   readonly certificateField: Field | null;
   readonly tls: TlsIdentity | null;
+  /** Null for a real client. See `probe.ts`. */
+  readonly probe: Probe | null;
   readonly stats: ListenerStats;
   readonly history: ClientHistory;
   listener(): ListenerTable;

@@ -17,6 +17,7 @@ import type { RouteTable } from '../routing/table.ts';
 import { RequestSelector } from './choose-backend.ts';
 import { Exchange } from './exchange.ts';
 import { requestView, runBranch } from './filters.ts';
+import { appliesToProbe } from './probe.ts';
 
 type Result = ReturnType<ActionHandler>;
 
@@ -101,13 +102,14 @@ function urlConditionsOf(route: RouteTable): Conditions {
   return conditions;
 }
 
-function stepsFor({ engine, listener, route, filters }: Exchange, other: RouteTable | null): FilterStep[] {
+function stepsFor({ client, engine, listener, route, filters }: Exchange, other: RouteTable | null): FilterStep[] {
   const { name, filters: shared } = listener.spec;
   const steps = shared === undefined ? [] : [...engine.filters.steps(shared, name, null)];
   for (const each of [route, other])
     if (each?.spec.filters !== undefined) steps.push(...engine.filters.steps(each.spec.filters, name, each.spec.match));
   // No request may be copied, counted or sampled twice. Filters that set headers run again, because rules read those.
   return steps.filter(({ config }) => {
+    if (client.probe !== null && !appliesToProbe(client.probe, config)) return false;
     if (config.type === 'rate-limit' || config.type === 'deny') return filters?.hasApplied(config) !== true;
     return config.type === 'headers' || isAccessRule(config);
   });

@@ -1,4 +1,5 @@
 /** Connects a request to the filters of its listener and route. */
+import type { Probe } from '../base/probe.ts';
 import { type ChainHost, FilterChain } from '../filter/chain.ts';
 import type { FilterStep } from '../filter/instances.ts';
 import { RequestView } from '../filter/request.ts';
@@ -7,6 +8,7 @@ import type { Pool } from '../routing/table.ts';
 import { choosePool } from './choose-backend.ts';
 import type { Exchange } from './exchange.ts';
 import { usePath } from './match-route.ts';
+import { appliesToProbe } from './probe.ts';
 import { identify } from './headers/request-id.ts';
 import { withheldMask } from './headers/withheld.ts';
 
@@ -26,7 +28,9 @@ export function createChain(exchange: Exchange, host: ChainHost): void {
   let second = own === undefined || route === null ? NO_STEPS : instances.steps(own, name, route.spec.match);
   if (route !== null && second.some(isForOnePool))
     second = stepsOfPool(second, (exchange.drawnPool = choosePool(exchange, route)));
-  const steps = first.length === 0 ? second : first.concat(second);
+  const all = first.length === 0 ? second : first.concat(second);
+  const { probe } = exchange.client;
+  const steps = probe === null ? all : stepsOfProbe(all, probe);
   if (steps.length === 0) return;
   usePath(exchange, filteredPath(exchange.path, steps));
   exchange.filters = chainOf(exchange, steps, host);
@@ -51,6 +55,9 @@ const isForOnePool = ({ config }: FilterStep): boolean => config.forPool !== und
 
 const stepsOfPool = (steps: readonly FilterStep[], pool: Pool | null): FilterStep[] =>
   steps.filter(({ config: { forPool } }) => forPool === undefined || forPool === pool?.spec.name);
+
+const stepsOfProbe = (steps: readonly FilterStep[], probe: Probe): FilterStep[] =>
+  steps.filter(({ config }) => appliesToProbe(probe, config));
 
 export function requestView(exchange: Exchange): RequestView {
   if (exchange.view !== null) return exchange.view;

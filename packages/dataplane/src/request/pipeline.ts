@@ -31,6 +31,7 @@ import { challengeReply } from './http-challenge.ts';
 import { log, sample, warn } from './reporting/log.ts';
 import { noteUnderscoreHeaders } from './headers/withheld.ts';
 import { matchRoute } from './match-route.ts';
+import { confineProbe } from './probe.ts';
 import { endSteering, interruptAttempt, recordNoResponse } from './reporting/outcomes.ts';
 import { ReplayBuffer } from './bodies/replay-buffer.ts';
 import { sendContinue } from './respond.ts';
@@ -87,6 +88,9 @@ export class RequestPipeline implements AttemptHost, CacheHost {
     const proof = challengeReply(exchange);
     if (proof !== null) return this.sender.reply(proof);
     const refusal = rejection ?? matchRoute(exchange);
+    const { probe } = exchange.client;
+    const confinement = probe === null ? null : confineProbe(exchange, probe);
+    if (confinement !== null) return this.sender.reply(refusal ?? confinement);
     // A refused request gets its filters too, because they may edit the response.
     if (hasFilters(exchange)) createChain(exchange, new FilterEvents(this));
     if (refusal !== null) return this.sender.reply(refusal);
@@ -141,7 +145,7 @@ export class RequestPipeline implements AttemptHost, CacheHost {
     const target = response ?? chooseUpstream(exchange);
     if ('status' in target) return this.sender.reply(target);
     noteUnderscoreHeaders(exchange);
-    const cached = hasFilters(exchange) ? cacheRouteOf(exchange) : null;
+    const cached = hasFilters(exchange) && exchange.client.probe === null ? cacheRouteOf(exchange) : null;
     if (cached === null) return this.forward(target);
     const request = new CachedRequest(exchange, this, target);
     exchange.cache = request;

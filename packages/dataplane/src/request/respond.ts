@@ -31,7 +31,7 @@ export function responseFields(exchange: Exchange, head: ResponseHead): Field[] 
   const received = isOwn ? head.fields : head.fields.filter((field) => !field.isNamed('set-cookie'));
   const fields = withoutFields(received, names, head.status === 204 ? NO_LENGTH_MASK : MASK);
   if (edits !== null) for (const field of edits.add) fields.push(field);
-  if (isOwn) addSession(exchange, head, fields);
+  if (isOwn && exchange.client.probe === null) addSession(exchange, head, fields);
   if (!head.has(FIELD.date)) fields.push(engine.dateField());
   if (edits?.hidesRequestId !== true) addRequestId(exchange, head, fields);
   return fields;

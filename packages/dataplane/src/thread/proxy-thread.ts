@@ -38,6 +38,7 @@ import { Traces } from '../base/traces.ts';
 import { Admission } from '../listeners/admission.ts';
 import { REBIND_MS } from '../listeners/limits.ts';
 import { ListenerSet } from '../listeners/listener-set.ts';
+import { ProbePorts } from '../listeners/probe-ports.ts';
 import { SessionTickets } from '../listeners/tls/tls-tickets.ts';
 import { UdpSocketUse } from '../listeners/udp/udp-socket-use.ts';
 import { StatsRecorder } from '../metrics/stats-recorder.ts';
@@ -96,6 +97,7 @@ class ProxyThread {
   readonly #spans: SpanLog | null;
   readonly #routing: CurrentTable;
   readonly #listeners: ListenerSet;
+  readonly #probes: ProbePorts;
   readonly #tickets = new SessionTickets();
   readonly #drain: Drain;
   readonly #clientCounts: ClientCounts;
@@ -138,6 +140,7 @@ class ProxyThread {
       data,
       (state) => this.#link.send({ type: 'listener', ...state }),
     );
+    this.#probes = new ProbePorts(this.#listeners, this.#timers, (reply) => this.#link.send(reply));
     this.#memory.blockedConnections = () => this.#listeners.blockedConnections();
     this.#drain = new Drain(this.#listeners, context, (cutCount) =>
       this.#link.send({ type: 'drained', connections: cutCount }),
@@ -343,6 +346,9 @@ class ProxyThread {
       case 'watch-arrivals':
         this.#engine.context.arrivals = this.#evidence.arrivalsAt(message.ips);
         return;
+      case 'open-probe':
+      case 'close-probe':
+        return this.#probes.receive(message);
       case 'collect':
         this.#reporter.prune((pool, backend) => this.#isRouted(pool, backend), performance.now());
         return this.#reporter.collect(message.id);
@@ -374,6 +380,7 @@ class ProxyThread {
     this.#log.info({ cutCount }, 'proxy thread stopped');
     this.#accessLog.flush();
     this.#spans?.flush();
+    this.#probes.close();
     this.#link.close();
     this.#engine.filters.close();
     this.#routing.close();

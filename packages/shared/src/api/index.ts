@@ -14,6 +14,7 @@ export type * from './guards.ts';
 export type * from './journal.ts';
 export { NAMED_SCHEMAS } from './names.ts';
 export type * from './owners.ts';
+export type * from './probes.ts';
 export type * from './providers.ts';
 export type * from './rate-limits.ts';
 export * from './responses.ts';

@@ -23,6 +23,7 @@ import { CERTIFICATE_RESPONSES } from './certificates.ts';
 import * as cluster from './cluster.ts';
 import * as config from './configuration.ts';
 import { CREDENTIAL_RESPONSES } from './credentials.ts';
+import { PROBE_RESPONSES } from './probes.ts';
 import { DEPLOYMENT_RESPONSES } from './deployments.ts';
 import { ENROLLMENT_RESPONSES } from './enrollment.ts';
 import { AuditEntrySchema, ClusterEventSchema } from './events.ts';
@@ -192,6 +193,7 @@ export const RESPONSES = {
   ...APP_RESPONSES,
   ...BLOCK_RESPONSES,
   ...CACHE_RESPONSES,
+  ...PROBE_RESPONSES,
   ...CERTIFICATE_RESPONSES,
   ...DEPLOYMENT_RESPONSES,
   ...ENROLLMENT_RESPONSES,

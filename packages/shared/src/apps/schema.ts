@@ -20,6 +20,7 @@ import {
 } from '../schema/index.ts';
 import type { Acme, Certificate, Filter, Listener, Pool, Route } from './document.ts';
 import { canonicalHost } from './hosts.ts';
+import { type AppProbe, probeErrors, ProbesSchema } from './probes.ts';
 
 const HOSTS_MAX_COUNT = 100;
 const ROUTES_MAX_COUNT = 500;
@@ -59,6 +60,7 @@ export const AppSchema = closed(
       ROUTES_MAX_COUNT,
       'Rules for some of the requests. A route without an action forwards to `backends`, as do all remaining requests.',
     ),
+    probes: ProbesSchema,
     pools: list(PoolSchema, ITEMS_MAX_COUNT, 'Further pools. Their names must be unique in the cluster.'),
     certificates: list(CertificateSchema, ITEMS_MAX_COUNT, 'Certificates that only this app uses.'),
     certificate: orNull(id('The certificate for all hosts, which may be one that several sites share.')),
@@ -101,6 +103,7 @@ export interface App extends Omit<Pool, 'name'> {
   readonly filters?: readonly Filter[];
   readonly public?: boolean;
   readonly routes?: readonly Route[];
+  readonly probes?: readonly AppProbe[];
   readonly pools?: readonly Pool[];
   readonly certificates?: readonly Certificate[];
   readonly certificate?: string | null;
@@ -128,7 +131,7 @@ export function validateApp(value: unknown): Validated<App> {
   const given = value as App;
   const hosts = given.hosts.map((host) => canonicalHost(host) ?? host);
   const app = { ...given, hosts };
-  const errors = [...hostErrors(app), ...routeErrors(app), ...contradictions(app)];
+  const errors = [...hostErrors(app), ...routeErrors(app), ...probeErrors(app), ...contradictions(app)];
   return errors.length > 0 ? { ok: false, errors } : { ok: true, value: app, warnings: [] };
 }
 

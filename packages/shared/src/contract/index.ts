@@ -9,6 +9,7 @@ export type * from './kernel.ts';
 export * from './limit-usage.ts';
 export * from './memory-pressure.ts';
 export type * from './ports.ts';
+export * from './probe-connection.ts';
 export * from './releases.ts';
 export * from './route.ts';
 export * from './routing-update.ts';

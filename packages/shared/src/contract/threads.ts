@@ -12,6 +12,7 @@ import type { Arrival, AwaitedKinds, FailedHandshake } from './client-evidence.t
 import type { HealthOverlay } from './health-overlay.ts';
 import type { LimitUsage } from './limit-usage.ts';
 import type { MemoryReports } from './memory-pressure.ts';
+import type { ProbeCommand, ProbeReply } from './probe-connection.ts';
 import type { RoutingUpdate } from './routing-update.ts';
 import type { BackendDelta } from './snapshot.ts';
 import type { ProxyStats, RouteCounts } from './stats.ts';
@@ -143,6 +144,7 @@ export interface BlocksUpdate {
 
 /** Control → proxy thread. */
 export type ControlToProxy =
+  | ProbeCommand
   | ({ readonly type: 'snapshot' } & RoutingUpdate)
   | {
       readonly type: 'delta';
@@ -214,6 +216,7 @@ export type BackendEvent = {
 
 /** Proxy thread → control. */
 export type ProxyToControl =
+  | ProbeReply
   | {
       readonly type: 'hello';
       readonly threadId: number;

@@ -14,7 +14,9 @@ import { unroutedHosts } from './resources/unrouted.ts';
 import type { AppFiles } from './offline/check.ts';
 import { appRoutes } from './routes.ts';
 
-export { fileOfApp } from './resources/versions.ts';
+export { type AppPlan, planProbes, type ProbePlan, probeUrl } from './resources/probe-plans.ts';
+export { probedApps } from './resources/probed-apps.ts';
+export { existingApp, fileOfApp } from './resources/versions.ts';
 export { Holdings, type ItemKind } from './scope/holdings.ts';
 export { checkBackend } from './scope/scope-backend.ts';
 

@@ -32,6 +32,7 @@ import { probeTargets } from './target.ts';
 
 export { probeConnection } from './connection-check.ts';
 export { Overlay } from './overlay.ts';
+export { type VisitedPage, visitPage } from './visit-page.ts';
 
 /** Emits each failed probe of this node, and each backend that it ejects because requests fail. */
 type FailedChecks = EventEmitter<{ failure: [pool: string, id: string, code?: string] }>;

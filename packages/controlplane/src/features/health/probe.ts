@@ -5,7 +5,7 @@
  * be too expensive. HTTP/2 and gRPC are in probe-h2.ts. Checks that examine more than a status are in scripts/.
  */
 import { connect as connectTcp, isIP, isIPv4, type Socket } from 'node:net';
-import { connect as connectTls } from 'node:tls';
+import { connect as connectTls, type TLSSocket } from 'node:tls';
 import { hasNativeIo } from '@flotilla/native';
 import { altNamesError } from '@flotilla/native';
 import { backendTlsName, isSocketPath, patroniRoles } from '@flotilla/shared';
@@ -17,6 +17,7 @@ import {
   UnixSocket,
 } from '@flotilla/shared/runtime';
 import { examinesBody } from '@flotilla/shared/schema';
+import { faultOfCertificate } from '../../node/certificate-visit.ts';
 import { networkErrorText } from '../../rpc/network-error.ts';
 import type { Attempt } from './attempt.ts';
 import { Conversation, type Outcome, type Reading, type StartTls } from './conversation.ts';
@@ -178,9 +179,10 @@ function probeWithSocket(target: ProbeTarget, attempt: Attempt, access: SocketAc
         conversation.run(script(conversation, target));
       }),
     );
-  const { host, port, tls, proxyProtocol } = target;
+  const { host, port, tls, proxyProtocol, visit } = target;
   const tcp = isSocketPath(host) ? new UnixSocket({ host, access }) : connectTcp({ host, port, noDelay: true });
   tcp.once('connect', () => {
+    if (visit !== undefined) tcp.write(visit.token);
     if (proxyProtocol !== 'none') tcp.write(proxyProtocol === 'v1' ? proxyV1(tcp) : PROXY_V2_LOCAL);
     // Start TLS only after connecting. Node replaces the socket's handle while it tries the addresses of a host name,
     // and TLS on a replaced handle crashes the process.
@@ -204,7 +206,8 @@ function negotiatesTls({ health: { protocol, tlsOptions } }: ProbeTarget): boole
 }
 
 /** Servers may reject a TLS handshake that offers only protocols that they do not speak. */
-function alpnProtocols({ http2, health: { protocol, steps } }: ProbeTarget): string[] {
+function alpnProtocols({ http2, visit, health: { protocol, steps } }: ProbeTarget): string[] {
+  if (visit !== undefined) return [];
   if (protocol === 'grpc') return ['h2'];
   if (protocol === 'http' || (protocol === 'tcp' && steps === undefined)) return [http2 ? 'h2' : 'http/1.1'];
   return protocol === 'postgresql' ? ['postgresql'] : [];
@@ -248,6 +251,12 @@ function start(target: ProbeTarget, socket: Socket, attempt: Attempt, converse: 
     case 'grpc':
       return probeGrpc(target, socket, attempt);
     case 'http':
+      if (target.visit !== undefined) {
+        const { certifiedHost } = target.visit;
+        const fault = certifiedHost === null ? '' : faultOfCertificate(socket as TLSSocket, certifiedHost);
+        if (fault !== '') return attempt.settle(false, `the certificate ${fault}`);
+        return converse(fetchPage);
+      }
       if (target.isPage) {
         const page = withClientAddress(target, socket.localAddress);
         return page.http2 ? probeHttp2(page, socket, attempt) : converse((peer) => fetchPage(peer, page));

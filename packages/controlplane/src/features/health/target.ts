@@ -20,10 +20,21 @@ export interface ProbeTarget {
   readonly isTrafficPort?: boolean;
   /** Set for a request that stands in for a client's. It passes if it gets a complete response below 500. */
   readonly isPage?: true;
+  /** Set if that request goes to a listener of this node. See `visit-page.ts`. */
+  readonly visit?: Visit;
   readonly http2: boolean;
   readonly proxyProtocol: UpstreamSpec['proxyProtocol'];
   readonly tls: ProbeTls | null;
   readonly secret: SecretSource;
+}
+
+interface Visit {
+  /** Sent before anything else. */
+  readonly token: string;
+  /** Searched for in the body. */
+  readonly text: string;
+  /** The name that the certificate must have, or null if it is not checked. */
+  readonly certifiedHost: string | null;
 }
 
 /** Returns the current value of a secret, or undefined if this node does not have it. */
@@ -52,6 +63,8 @@ export interface ProbeResponse {
   readonly contentType?: string | undefined;
   /** The start of an HTML page, in Latin-1. */
   readonly html?: string | undefined;
+  /** Whether the body of a visit has its text. Absent unless the body was read to its end or its limit. */
+  readonly hasText?: boolean;
 }
 
 export interface CertificateSource {

@@ -22,6 +22,7 @@ export const DEFAULTS: Readonly<Record<ProblemCode, Defaults>> = {
   'no-quorum': critical('doctor', 'Changes are refused, and the nodes serve clients with their last state.'),
   'node-removed': warning('status', 'Its state is outdated, so query a member instead.'),
   'site-failing': critical('failures', 'Clients get errors.'),
+  'probe-failing': critical('apps', 'Visitors probably do not get that page either.'),
   'clients-giving-up': warning('failures', 'Clients leave without a response.'),
   'address-without-holder': critical('steering', 'Clients cannot connect to it.'),
   'name-without-site': critical('sites', 'Clients are sent to locations that are down or drained.'),

@@ -49,6 +49,7 @@ export const RULES: { readonly [E in Endpoint]?: Rule<ApiResponse<E>> } = {
   'GET /v1/apps': { show: view.only(({ name }: { name: string }, { own }) => own.hasApp(name)) },
   'GET /v1/apps/:name': ofApp,
   'GET /v1/apps/:name/visits': ofApp,
+  'POST /v1/apps/:name/probes': ofApp,
   'POST /v1/apps': { ...change, ...appFile, body: 'apps' },
   'PUT /v1/apps/:name': { ...change, ...appFile, body: 'app', check: check.appName },
   'POST /v1/apps/:name/rollback': { ...appChange, ...appFile, body: 'revision' },
@@ -108,6 +109,8 @@ export const RULES: { readonly [E in Endpoint]?: Rule<ApiResponse<E>> } = {
   },
   'GET /v1/pools/:pool/backends/:name/usage': { ...ofPool, query: 'until' },
   'POST /v1/pools/:pool/backends/:name/probe': { ...ofPool, body: 'path host scheme timeoutMs follow' },
+  // The route itself leaves out the probes of other apps.
+  'POST /v1/pools/:pool/backends/:name/app-probes': { ...ofPool, body: 'replaces' },
   'GET /v1/pools/:name/outcomes': ofPool,
   'GET /v1/leases': { show: view.only(({ name }: { name: string }, { own }) => check.isOwnLock(own, name)) },
   'POST /v1/leases/:name': { ...ofLock, body: 'holder ttlMs' },

@@ -207,6 +207,7 @@ const SUBJECTS: Partial<Record<ProblemCode, ItemKind | 'app' | 'listener' | 'gua
   'certificate-wrong': 'host',
   'host-taken': 'host',
   'host-without-route': 'host',
+  'probe-failing': 'host',
   'login-unrestricted': 'app',
   'pool-down': 'pool',
   'pool-overloaded': 'pool',

@@ -7,7 +7,8 @@
 import { AccessList, CLIENT_DENIED } from '../../base/access-list.ts';
 import { CLIENT_BLOCKED } from '../../base/blocks.ts';
 import type { Endpoints, ListenerHandle, TlsIdentity } from '../../base/connection.ts';
-import type { ListenerStats } from '../../metrics/stats-recorder.ts';
+import type { Probe } from '../../base/probe.ts';
+import { ListenerStats } from '../../metrics/stats-recorder.ts';
 import { canonicalAddress, clientNetwork } from '../../routing/address.ts';
 import type { ListenerTable } from '../../routing/table.ts';
 import { fileBudget } from '../../wire/file-budget.ts';
@@ -23,7 +24,7 @@ import { readProxyHeader } from './proxy-header-reader.ts';
 import { SocketEndpoints } from './socket-endpoints.ts';
 import { limitAge, type Tracked } from './tracked.ts';
 import { hostAuthority } from '../tls/host-authority.ts';
-import { TlsTermination } from '../tls/tls-termination.ts';
+import { type HandshakeOutcome, TlsTermination } from '../tls/tls-termination.ts';
 
 /** A client that rejects a certificate leaves at once. A browser keeps a spare connection for longer. */
 const REJECTED_WITHIN_MS = 1_000;
@@ -189,6 +190,23 @@ export class StreamListener implements ListenerHandle {
     else this.#onAdmitted(tracked, endpoints);
   }
 
+  /** Serves the connection of a probe. It passes no address rule or limit, and has counters that nothing reads. */
+  acceptProbe(socket: Wire, endpoints: Endpoints, probe: Probe): void {
+    const { context, protocols } = this.#environment;
+    const listener = { name: this.name, stats: new ListenerStats(), table: () => this.#table, closing: () => false };
+    const start = (wire: Wire, tls: TlsIdentity | null): void => {
+      const protocol = tls === null ? 'http' : 'https';
+      const isPassedThrough = tls !== null && this.#table.matchSni(tls.serverName) !== null;
+      if (protocol !== this.#table.spec.protocol || isPassedThrough) return void wire.destroy();
+      if (wire.isPaused()) wire.resume();
+      protocols[protocol]({ socket: wire, endpoints, tls, listener, context, probe });
+    };
+    if (!this.#terminatesTls()) return start(socket, null);
+    this.#handshake(socket, (result) =>
+      result.type === 'done' ? start(result.socket, result.identity) : void socket.destroy(),
+    );
+  }
+
   #enter(): boolean {
     return this.#environment.admission.enterListener(this.name, this.#table.spec.maxConnections);
   }
@@ -306,14 +324,18 @@ export class StreamListener implements ListenerHandle {
 
   #terminate(tracked: Tracked, endpoints: Endpoints): void {
     const { socket } = tracked;
-    const { context } = this.#environment;
-    const hostCa = (serverName: string) => context.table().certificates.get(hostAuthority(this.#table, serverName));
-    this.#tls.handshake(socket, hostCa, (result) => {
+    this.#handshake(socket, (result) => {
       if (result.type === 'done')
         return this.#start(tracked, { socket: result.socket, endpoints, tls: result.identity });
       this.#reportHandshake(tracked, result);
       this.#reject(socket, result.reason);
     });
+  }
+
+  #handshake(socket: Wire, done: (outcome: HandshakeOutcome) => void): void {
+    const { context } = this.#environment;
+    const hostCa = (serverName: string) => context.table().certificates.get(hostAuthority(this.#table, serverName));
+    this.#tls.handshake(socket, hostCa, done);
   }
 
   #start(tracked: Tracked, client: { socket: Wire; endpoints: Endpoints; tls: TlsIdentity | null }): void {

@@ -41,7 +41,9 @@ export function restoreTiming(exchange: Exchange, timing: Exchange['timing']): v
   exchange.timing = timing;
 }
 
+/** A probe is in no count, log or trace. */
 export function log(exchange: Exchange, bytesOut: number): void {
+  if (exchange.client.probe !== null) return;
   const { client, engine, route, pool, backend, attemptBackend, status, reason } = exchange;
   const { context } = engine;
   const durationMs = context.nowMs() - exchange.startedMs;
@@ -97,7 +99,7 @@ function noteArrival({ client, engine }: Exchange): void {
 
 /** Ends the current attempt, if there is one, because another follows. The access log has lines only for requests. */
 export function logRetried(exchange: Exchange): void {
-  if (exchange.attemptBackend !== null) countRetried(exchange, exchange.attemptBackend);
+  if (exchange.attemptBackend !== null && exchange.client.probe === null) countRetried(exchange, exchange.attemptBackend);
   forgetAttempt(exchange);
 }
 
@@ -174,7 +176,7 @@ const clientOf = ({ clientIp, client }: Exchange): string => (clientIp === '' ? 
 
 /** Records the time to the response head, if the pool's algorithm uses latency. */
 export function observeLatency(exchange: Exchange): void {
-  if (exchange.pool?.kind.usesLatency !== true) return;
+  if (exchange.pool?.kind.usesLatency !== true || exchange.client.probe !== null) return;
   // The time that another backend took to fail must not count against the one that took over.
   if (exchange.selector.tried.length > 0 || exchange.selector.detourBackends !== null) return;
   const nowMs = exchange.engine.context.nowMs();

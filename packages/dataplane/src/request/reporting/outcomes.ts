@@ -7,6 +7,7 @@ import { grpcDeadlineMs, isGrpcServerError } from '../../http2/grpc.ts';
 import { GAVE_UP_AFTER_MS } from '../../limits.ts';
 import { ERROR, type HttpError } from '../../message/errors.ts';
 import type { ResponseHead } from '../../message/head.ts';
+import type { Backend } from '../../routing/table.ts';
 import { outcomeOf, outcomeOfStatus } from '../../upstream/ending.ts';
 import { recordOutcome } from '../../upstream/outcome.ts';
 import type { Exchange } from '../exchange.ts';
@@ -16,6 +17,9 @@ import { STATE } from '../states.ts';
 const QUEUE_ERRORS: readonly HttpError[] = [ERROR.noBackend, ERROR.queueFull, ERROR.queueTimeout];
 /** A caller's deadline began before its request arrived, so the proxy sees a shorter wait. */
 const DEADLINE_SEEN_RATIO = 0.5;
+
+/** Returns the backend for which the attempt counts. A probe with a wrong path must not get a backend ejected. */
+export const judgedBackend = ({ client, backend }: Exchange): Backend | null => (client.probe === null ? backend : null);
 
 // ---- events of an attempt ----
 
@@ -32,7 +36,7 @@ export function recordHead(exchange: Exchange, head: ResponseHead): void {
   const { status } = head;
   exchange.attemptStatus = status;
   exchange.sample?.responded(head);
-  recordOutcome(exchange.engine.context, exchange.backend, outcomeOfStatus(status));
+  recordOutcome(exchange.engine.context, judgedBackend(exchange), outcomeOfStatus(status));
   exchange.selector.steering?.responded(status);
 }
 
@@ -48,7 +52,8 @@ export function noteConnectFailure(exchange: Exchange, error: HttpError): void {
 
 /** Records that the wait for a response head ended with a timeout or the client's disconnect. */
 export function recordNoResponse(exchange: Exchange, outcome: 'upstream-timeout' | 'client-abort'): void {
-  const { engine, backend, route, requestDone, responded } = exchange;
+  const { engine, route, requestDone, responded } = exchange;
+  const backend = judgedBackend(exchange);
   // An adaptive pool judges a client that leaves by how long it has waited.
   if (!requestDone || responded || (outcome === 'client-abort' && exchange.selector.steering !== null)) return;
   recordOutcome(engine.context, backend, outcome, { mayBeProvoked: route?.spec.timeouts?.requestMs !== undefined });
@@ -56,7 +61,8 @@ export function recordNoResponse(exchange: Exchange, outcome: 'upstream-timeout'
 
 /** A healthy backend also closes the connection if a client stalls or sends too much. */
 export function recordBrokenResponse(exchange: Exchange, wasCongested: boolean): void {
-  const { engine, backend, requestDone, responded, status } = exchange;
+  const { engine, requestDone, responded, status } = exchange;
+  const backend = judgedBackend(exchange);
   const details = { afterStatus: responded ? status : 0, mayBeProvoked: !requestDone || wasCongested };
   const outcome = attemptOutcome(exchange);
   recordOutcome(engine.context, backend, outcome, details);

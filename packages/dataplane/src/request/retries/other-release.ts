@@ -7,6 +7,7 @@ import type { ResponseHead } from '../../message/head.ts';
 import { countersOf } from '../../metrics/route-counters.ts';
 import type { Backend, Pool } from '../../routing/table.ts';
 import type { Exchange } from '../exchange.ts';
+import { isForOneBackend } from '../probe.ts';
 
 /** A deployment that follows an interrupted one has three releases. */
 const RELEASES_MAX_COUNT = 3;
@@ -24,7 +25,7 @@ export function triesOtherRelease(exchange: Exchange, response: ResponseHead): b
   const isMissing = isFile && isMissingFile(path, { status, contentType, location });
   const isServed = isFile && !isMissing && (status < 300 || status === 304);
   const mixed = mixedReleases.get(pool?.spec.name ?? '') ?? [];
-  const other = isMissing && mayRepeat(exchange) ? findOther(exchange, mixed) : null;
+  const other = isMissing && mayRepeat(exchange) && !isForOneBackend(exchange.client.probe) ? findOther(exchange, mixed) : null;
   if (other !== null) selector.beginDetour(other.pool, other.backend);
   // Any other response than the file comes from the client's own server, which knows its session.
   return other !== null || (!isServed && selector.endDetour());

@@ -63,6 +63,7 @@ export function deployCommand(): Command {
     )
     .option('--require-healthy', 'exit with 1 if the release is deployed, but unproven');
   return withProbeOptions(command)
+    .option('--check <command>', 'shell command that must succeed for each new server before it gets clients')
     .addOption(new Option('--status', 'instead of deploying, list the deployments of the pool').conflicts('forget'))
     .option('--forget', 'instead of deploying, end the problem of a failed deployment that you have repaired by hand')
     .action(runDeploy)
@@ -72,7 +73,7 @@ export function deployCommand(): Command {
       `deploy api -- sh -c 'ssh $FLOTILLA_BACKEND_HOST systemctl restart app'`,
     )
     .notes(
-      `The command gets FLOTILLA_POOL, FLOTILLA_BACKEND, FLOTILLA_BACKEND_ADDRESS, FLOTILLA_BACKEND_HOST and FLOTILLA_BACKEND_PORT.`,
+      `The command and that of --check get FLOTILLA_POOL, FLOTILLA_BACKEND, FLOTILLA_BACKEND_ADDRESS, FLOTILLA_BACKEND_HOST and FLOTILLA_BACKEND_PORT.`,
     );
 }
 
@@ -122,7 +123,7 @@ async function idIn({ client }: ApiContext, pool: string, backend: string): Prom
 async function deploy(
   context: ApiContext,
   name: string,
-  args: readonly string[],
+  own: readonly string[],
   options: DeployOptions,
 ): Promise<void> {
   const { client, format } = context;
@@ -152,7 +153,7 @@ async function deploy(
   };
   const open = (pools: readonly string[]) =>
     openLedger(client, { pool: name, pools, lock: (locks.get(name) as HeldLock).identity });
-  const runCommand = async (env: NodeJS.ProcessEnv, onRun: () => void): Promise<number> => {
+  const runCommand = async (env: NodeJS.ProcessEnv, onRun: () => void, args = own): Promise<number> => {
     // The output of the command must not mix with JSON or YAML.
     const watchdog = await startWatchdog(format === 'table' ? 'inherit' : process.stderr);
     checkpoint();

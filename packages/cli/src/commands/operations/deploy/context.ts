@@ -17,6 +17,8 @@ export interface DeployOptions extends ProbeOptions {
   readonly watch?: number;
   readonly requireHealthy?: boolean;
   readonly only?: readonly string[];
+  /** A shell command that tests each new server. */
+  readonly check?: string;
 }
 
 export interface DeployContext {
@@ -30,8 +32,8 @@ export interface DeployContext {
   readonly lock: (pools: readonly string[]) => Promise<void>;
   /** Records the start of the deployment. Call it once its pools are locked. */
   readonly openLedger: (pools: readonly string[]) => Promise<Ledger>;
-  /** Resolves to the exit code of the user's command. Unless `onRun` is called, the server is untouched. */
-  readonly runCommand: (env: NodeJS.ProcessEnv, onRun: () => void) => Promise<number>;
+  /** Resolves to the exit code of the user's command, or of `args`. Unless `onRun` is called, the server is untouched. */
+  readonly runCommand: (env: NodeJS.ProcessEnv, onRun: () => void, args?: readonly string[]) => Promise<number>;
 }
 
 export const failure = (message: string): CliError => new CliError(EXIT.failure, message);

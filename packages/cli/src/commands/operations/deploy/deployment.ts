@@ -13,6 +13,7 @@ import { Inventory } from './inventory.ts';
 import type { Ledger } from './ledger.ts';
 import type { Outcome } from './ledger-types.ts';
 import { recoverLeftovers } from './leftovers.ts';
+import { OwnTests } from './own-tests.ts';
 import { rejectForProbes, rejectForTraffic } from './rejection.ts';
 import { showResult } from './result.ts';
 import * as servers from './servers.ts';
@@ -80,6 +81,7 @@ export class Deployment {
       control: this.#cleanup.withCheckpoint(context.checkpoint),
       watch: new TrafficWatch(context, inventory, touched, this.#unproven),
       examiner: new Examiner(context, inventory, touched, this.#unproven),
+      ownTests: new OwnTests(context, this.#unproven),
     };
   }
 

@@ -9,7 +9,7 @@ import { addressOf, type Backend, hasFailed, isServing, targetOf } from './serve
 import { StartLimit, type Symptom } from './start-limit.ts';
 import type { Member, Turn } from './turn.ts';
 
-const POLL_MS = 500;
+export const POLL_MS = 500;
 const SERVER_PAGES_MAX_COUNT = 24;
 const OLD_SERVERS_COUNT = 2;
 /** A wrong response counts only after this many in a row and this time, because some servers send 404 while they load. */
@@ -19,9 +19,23 @@ const WRONG_MIN_MS = 4_000;
 /** Why a server must not get clients. */
 export interface Objection {
   readonly isTimeout: boolean;
+  /** Set if it has failed a test that the user has declared, which the previous release may fail too. */
+  readonly test?: string;
   readonly evidence: readonly string[];
   /** The values of `--accept` that would allow it. */
   readonly acceptable: readonly string[];
+}
+
+export class WrongResponses {
+  #count = 0;
+  readonly #grace = new Deadline(WRONG_MIN_MS);
+
+  /** Notes whether a round has had one. Returns true once they have lasted too long for a server that is loading. */
+  haveLasted(isWrong: boolean): boolean {
+    this.#count = isWrong ? this.#count + 1 : 0;
+    if (this.#count === 1) this.#grace.restart(WRONG_MIN_MS);
+    return this.#count >= WRONG_MIN_COUNT && this.#grace.hasPassed;
+  }
 }
 
 interface FailedCheck {
@@ -99,7 +113,7 @@ export class Examiner {
   async examine(turn: Turn, deadline: Deadline, checkpoint: () => void): Promise<Objection | null> {
     let questions: Question[] = [];
     let address = '';
-    let wrong: { count: number; readonly grace: Deadline } | undefined;
+    const wrong = new WrongResponses();
     const startLimit = this.#context.options.hasOwnTimeout === true ? null : new StartLimit();
     const objection = (isTimeout: boolean, reason: string): Objection => {
       const worse = questions.filter((question) => question.worse !== undefined);
@@ -125,10 +139,7 @@ export class Examiner {
       await inChunks(open, (question) => this.#ask(question));
       const [pending] = open.filter(({ isSettled }) => !isSettled);
       if (pending === undefined) return null;
-      if (open.some(({ worse }) => worse?.mayBeLoading === false)) {
-        wrong ??= { count: 0, grace: new Deadline(WRONG_MIN_MS) };
-        if (++wrong.count >= WRONG_MIN_COUNT && wrong.grace.hasPassed) return objection(false, '');
-      } else wrong = undefined;
+      if (wrong.haveLasted(open.some(({ worse }) => worse?.mayBeLoading === false))) return objection(false, '');
       return new NotYet(pending.worse?.text ?? `repeating GET ${pages.pageText(pending.page)}`);
     };
     return waitFor<Objection | null>(round, {

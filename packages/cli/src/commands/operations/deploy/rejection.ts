@@ -29,9 +29,10 @@ export async function rejectForProbes(
   // is the fault of the release, even if a short timeout has ended the wait.
   if (!isTimeout || acceptable.length > 0) addRestOfRelease(context, deployed, verdicts, 'probes');
   const targets = all.map(({ turn }) => targetOf(turn.server)).join(', ');
-  const headline = isTimeout
-    ? `timed out: ${targets} did not return to service`
-    : `${targets} ${others.length === 0 ? 'serves' : 'serve'} worse than the previous release`;
+  const { test } = first.objection;
+  const [serves, fails] = others.length === 0 ? ['serves', 'fails'] : ['serve', 'fail'];
+  const predicate = test === undefined ? `${serves} worse than the previous release` : `${fails} ${test}`;
+  const headline = isTimeout ? `timed out: ${targets} did not return to service` : `${targets} ${predicate}`;
   const evidence = all.flatMap(({ objection }) => objection.evidence);
   return reject(context, verdicts, headline, { evidence, acceptable });
 }

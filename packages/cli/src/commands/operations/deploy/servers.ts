@@ -2,7 +2,7 @@
  * Decides which servers a deployment has, in which order it takes them, and how many it can spare. A server is an address,
  * and may be a backend of several pools.
  */
-import { type BackendHealth, type BackendState, type BackendUsage, isHealthy } from '@flotilla/shared';
+import { type BackendHealth, type BackendState, type BackendUsage, isHealthy, parseHostPort } from '@flotilla/shared';
 
 export interface Backend extends Pick<BackendHealth, 'verdict' | 'failure' | 'reason'> {
   readonly pool: string;
@@ -163,4 +163,16 @@ export function canSpareAll(rejected: readonly Backend[], pool: readonly Backend
   const wanted = pool.filter((each) => isServing(each) || targets.has(targetOf(each)));
   const restCount = wanted.filter((each) => !targets.has(targetOf(each))).length;
   return restCount >= Math.max(1, minInService, Math.floor(wanted.length / 2));
+}
+
+/** Returns the variables that tell the user's commands which server they are for. */
+export function environmentOf({ pool, id, address }: Backend): NodeJS.ProcessEnv {
+  const endpoint = parseHostPort(address);
+  return {
+    FLOTILLA_POOL: pool,
+    FLOTILLA_BACKEND: id,
+    FLOTILLA_BACKEND_ADDRESS: address,
+    FLOTILLA_BACKEND_HOST: endpoint?.host ?? '',
+    FLOTILLA_BACKEND_PORT: String(endpoint?.port ?? ''),
+  };
 }

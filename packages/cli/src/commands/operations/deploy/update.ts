@@ -1,16 +1,18 @@
 /** Runs the command for a server that is out of service, and brings the server back if its probes are no worse. */
-import { type BackendUsage, parseHostPort } from '@flotilla/shared';
+import type { BackendUsage } from '@flotilla/shared';
 import { showStep } from '../../../output/index.ts';
 import { Deadline } from '../../../wait.ts';
 import { effectText } from '../backend-state.ts';
 import { type DeployContext, failure, settleAll } from './context.ts';
 import type { DrainContext } from './drain.ts';
 import type { Examiner, Objection } from './examiner.ts';
-import { addressOf, type Backend, targetOf } from './servers.ts';
+import type { OwnTests } from './own-tests.ts';
+import { addressOf, type Backend, environmentOf, targetOf } from './servers.ts';
 import { type Member, type Turn, unlessGone } from './turn.ts';
 
 export interface Run extends DrainContext {
   readonly examiner: Examiner;
+  readonly ownTests: OwnTests;
   /** The addresses of the servers that may no longer have the previous release. */
   readonly touched: Set<string>;
 }
@@ -34,17 +36,9 @@ export function showServerStep({ format, pool }: DeployContext, server: Backend,
 export async function update(run: Run, turn: Turn): Promise<void> {
   const { server } = turn;
   const target = targetOf(server);
-  const endpoint = parseHostPort(server.address);
-  const env = {
-    FLOTILLA_POOL: server.pool,
-    FLOTILLA_BACKEND: server.id,
-    FLOTILLA_BACKEND_ADDRESS: server.address,
-    FLOTILLA_BACKEND_HOST: endpoint?.host ?? '',
-    FLOTILLA_BACKEND_PORT: String(endpoint?.port ?? ''),
-  };
   await turn.recordNewRelease();
   showServerStep(run, server, 'command', `${target} is in maintenance; running the command`);
-  const code = await run.runCommand(env, () => (turn.hasRun = true));
+  const code = await run.runCommand(environmentOf(server), () => (turn.hasRun = true));
   if (code !== 0) {
     run.checkpoint();
     throw failure(`the command exited with ${code} for ${target}, which stays in maintenance`);
@@ -58,14 +52,16 @@ export async function update(run: Run, turn: Turn): Promise<void> {
 }
 
 async function examine(run: Run, turn: Turn, deadline: Deadline): Promise<void> {
-  const { examiner, checkpoint, touched } = run;
+  const { examiner, ownTests, checkpoint, touched } = run;
   const watchAddress = (): void => {
     touched.add(addressOf(turn.server));
     checkpoint();
   };
-  const objection = await examiner.examine(turn, deadline, watchAddress).catch(async (error: unknown) => {
+  const test = async (until: Deadline, check: () => void): Promise<Objection | null> =>
+    (await examiner.examine(turn, until, check)) ?? (await ownTests.run(turn, until, check));
+  const objection = await test(deadline, watchAddress).catch(async (error: unknown) => {
     // The command is complete, so an interruption must not leave the server out of service if it is sound already.
-    const last = await examiner.examine(turn, new Deadline(0), () => undefined).catch(() => undefined);
+    const last = await test(new Deadline(0), () => undefined).catch(() => undefined);
     if (last === null) await turn.restore();
     throw error;
   });

@@ -18,6 +18,7 @@ import {
 import { refuseReplacedItems } from '../owners/documents.ts';
 import { storedForApps } from '../owners/owner-of.ts';
 import { placeOrigins } from './place-origins.ts';
+import { probedApps, probeReferences } from '../resources/probed-apps.ts';
 import { readRoutes } from '../resources/site.ts';
 import { appsDigest, keyOf, liveApps, namesIn } from '../state/rows.ts';
 import type { AppRow } from '../state/tables.ts';
@@ -70,6 +71,7 @@ export function keepApps(state: ReadonlyState, document: unknown, upcoming = NOT
     ...owned('pools'),
     ...owned('certificates'),
     ...origins.flatMap(({ routes }) => routes.flatMap(routeReferences)),
+    ...[...probedApps(state).values()].flatMap(probeReferences),
     ...placed.needed,
     ...ofTeams,
     ...upcoming.references,

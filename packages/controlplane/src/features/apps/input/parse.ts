@@ -16,6 +16,7 @@ import { canonicalize } from '@flotilla/shared/yaml';
 import { expandApp } from '../expansion/expand.ts';
 import { ALL_KEPT, findContentErrors, invalidInput } from '../../configuration/index.ts';
 import { type Reference, referencesIn, withStandIns } from '../../configuration/state/index.ts';
+import { probeReferences } from '../resources/probed-apps.ts';
 import { itemPath, routePath, within } from './file-paths.ts';
 
 export interface ParsedApp {
@@ -65,6 +66,7 @@ function checkRelations(app: App): Validated<ParsedApp> {
     });
   const used = [
     ...inFile(referencesIn(own)),
+    ...probeReferences(app),
     ...(app.certificate ? [{ list: 'certificates', name: app.certificate, path: 'certificate' } as const] : []),
   ];
   const references = used.filter(({ list, name }) => !own[list].some((item) => item.name === name));

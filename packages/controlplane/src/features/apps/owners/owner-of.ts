@@ -26,6 +26,13 @@ export function ownerRowOf(state: ReadonlyState, key: string): ItemOwnerRow {
   return row === undefined || row.removedIndex !== undefined ? OF_CLUSTER : row;
 }
 
+/** Whether the app owns a secret or certificate, or is allowed to use it. */
+export function isPermitted(state: ReadonlyState, key: string, app: string): boolean {
+  const { app: owner, team, allowed } = ownerRowOf(state, key);
+  const isOwn = state.appClaims.get(key) === app || (owner === app && team === undefined);
+  return isOwn || allowed.some((each) => each.app === app);
+}
+
 /** The key of an HTTP route is that of its host. The routes that providers add carry their owner themselves. */
 export function ownerOfItem(state: ReadonlyState, key: string): ItemOwner {
   const provider = state.owners.get(key)?.provider;

@@ -9,7 +9,7 @@ import type { AppRecord } from '../state/commands.ts';
 import { storesItemOwners } from '../state/item-owners.ts';
 import { isRestrictedSince } from '../state/restored-items.ts';
 import { isForNewTeam } from './new-team.ts';
-import { ownerRowOf } from './owner-of.ts';
+import { isPermitted } from './owner-of.ts';
 
 /**
  * Whoever may apply a file thereby allows the app what the file names. `scope/` has made sure that a team names only what it
@@ -53,12 +53,6 @@ const namedItems = (wish: Wish) =>
   referencesOf(wish).flatMap(({ list, name, path }) =>
     list === 'pools' ? [] : { key: `${KIND_OF[list]}/${name}`, path },
   );
-
-function isPermitted(state: ReadonlyState, key: string, app: string): boolean {
-  const { app: owner, team, allowed } = ownerRowOf(state, key);
-  const isOwn = state.appClaims.get(key) === app || (owner === app && team === undefined);
-  return isOwn || allowed.some((each) => each.app === app);
-}
 
 /** Nobody reads the file that a rollback restores, so it must not get what has been taken from the app since. */
 function refuseWithdrawn(

@@ -2,6 +2,7 @@
 import type { ReadonlyState } from '../../../state-machine/index.ts';
 import { itemUsers } from '../../configuration/index.ts';
 import { userText } from '../planning/uses.ts';
+import { probedApps, probeReferences } from '../resources/probed-apps.ts';
 import { certificateReceivers } from '../resources/receivers.ts';
 import { appOf } from '../resources/versions.ts';
 import { currentVersion, keyOf, liveApps } from '../state/rows.ts';
@@ -20,6 +21,9 @@ export function userFinder(state: ReadonlyState): (key: string) => Users {
   const naming = Map.groupBy(liveApps(state), (row) =>
     keyOf('certificate', appOf(currentVersion(row)).certificate ?? ''),
   );
+  const probing = [...probedApps(state)].flatMap(([app, file]) =>
+    probeReferences(file).map(({ name }) => ({ app, key: `secret/${name}` })),
+  );
   let receivers: Map<string, Set<string>> | undefined;
   return (key) => {
     const [kind, item = ''] = key.split('/');
@@ -28,6 +32,7 @@ export function userFinder(state: ReadonlyState): (key: string) => Users {
     const apps = [
       ...users.flatMap((user) => state.appClaims.get(user) ?? []),
       ...(naming.get(key) ?? []).map(({ name }) => name),
+      ...probing.flatMap((each) => (each.key === key ? each.app : [])),
     ];
     return {
       apps: [...new Set([...apps, ...(receiving ?? [])])].sort(),

@@ -49,6 +49,14 @@ export function checkNames(batch: Batch, wishes: readonly Wish[], targets: reado
   return ownerOf;
 }
 
+/** The state machine does not read the file of an app, and a node of the previous release could not plan it again. */
+export function refuseEarlyProbes(state: ReadonlyState, wishes: readonly Wish[]): void {
+  const level = clusterLevel(state);
+  const message = `needs feature level ${LEVEL_OF.appProbes}, but the cluster has ${level}; finish its upgrade`;
+  const early = level < LEVEL_OF.appProbes ? wishes.filter(({ app }) => app.probes !== undefined) : [];
+  if (early.length > 0) throw invalidApps(early.map(({ prefix }) => ({ path: joinPath(prefix, 'probes'), message })));
+}
+
 export interface Review {
   readonly batch: Batch;
   readonly after: ReadonlyState;

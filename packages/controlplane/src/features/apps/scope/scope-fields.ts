@@ -11,7 +11,9 @@ const FILTER = 'type when forPool';
 
 /** By the name of the field that holds the object, or for a filter, by its type. */
 const LISTS: Readonly<Record<string, string>> = {
-  app: `app hosts renamedFrom filters public routes pools certificates certificate acme plainHttp httpPort httpsPort address ${POOL}`,
+  app: `app hosts renamedFrom filters public routes probes pools certificates certificate acme plainHttp httpPort httpsPort address ${POOL}`,
+
+  probes: 'path host headersSecret status text',
 
   pools: `name ${POOL}`,
   hash: 'on',
@@ -107,6 +109,7 @@ export const MEANINGS = {
   'filter client-certificate.ca': 'authority',
 
   'health.passwordSecret': 'sentSecret',
+  'probes.headersSecret': 'sentSecret',
   'eab.secret': 'secret',
   'filter basic-auth.users': 'secret',
   'filter jwt.keySecret': 'secret',

@@ -71,7 +71,7 @@ function* inValue(
       yield* inValue(field, itemsOf(schema), item, { ...position, path: `${path}[${at}]` });
   } else if (isObject(value) && (schema.properties !== undefined || name === 'filters')) {
     const { filters: _filters, ...rest } = value;
-    const isPart = ['filters', 'routes', 'pools', 'certificates'].includes(name);
+    const isPart = ['filters', 'routes', 'probes', 'pools', 'certificates'].includes(name);
     const inner = { ...position, ...(isPart && { part: rest }), ...(name === 'pools' && { pool: value }) };
     yield* inObject(name === 'filters' ? `filter ${String(value['type'])}` : name, schema, value, inner);
   } else if (typeof value === 'string') {

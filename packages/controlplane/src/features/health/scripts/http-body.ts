@@ -1,7 +1,7 @@
 /** HTTP checks that read the body: the rules for all HTTP versions, and the scripts for HTTP/1.1. */
 import type { HealthSpec } from '@flotilla/shared';
 import { examinesBody } from '@flotilla/shared/schema';
-import { PROBE_BODY_MAX_BYTES } from '../limits.ts';
+import { PAGE_BODY_MAX_BYTES, PROBE_BODY_MAX_BYTES } from '../limits.ts';
 import { quote, quoteExpected, regexOf, utf8 } from '../bytes.ts';
 import { type Conversation, down, type Outcome, type Reading, up } from '../conversation.ts';
 import { http1Request } from '../http-request.ts';
@@ -70,9 +70,10 @@ export function* fetchPage(peer: Conversation, target: ProbeTarget): Reading<Out
   const headers = yield* readHeaders(peer);
   const head = { status, location: headers.get('location'), contentType: headers.get('content-type') };
   peer.attempt.response = head;
-  const body = yield* readBody(peer, status, headers, pageMaxBytes(head.contentType));
+  const text = target.visit?.text;
+  const body = yield* readBody(peer, status, headers, text ? PAGE_BODY_MAX_BYTES : pageMaxBytes(head.contentType));
   if (body === null) return down(INVALID_FRAMING);
-  peer.attempt.response = withBody(head, body);
+  peer.attempt.response = text === undefined ? withBody(head, body) : { status, hasText: body.includes(utf8(text)) };
   return evaluatePage(target, status, body);
 }
 

@@ -1,0 +1,98 @@
+/** Decides through which listener each probe of an app goes, and which routes may get it. */
+import { hash } from 'node:crypto';
+import { routeId, type StoredListener } from '@flotilla/shared';
+import { type AppProbe, clientPort, poolsOf, probedHost } from '@flotilla/shared/apps';
+import { type RouteConfig, routeSpec } from '@flotilla/shared/schema';
+import { DigestCache, type ReadonlyState } from '../../../state-machine/index.ts';
+import type { StoredRoute } from '../../configuration/state/index.ts';
+import { isPermitted } from '../owners/owner-of.ts';
+import { keyOf } from '../state/rows.ts';
+import { CertificateChoice } from './certificate-choice.ts';
+import { mainOrigin, type NodePorts } from './client-ports.ts';
+import { isClosed, isUpgrade } from './maintenance.ts';
+import { probedApps } from './probed-apps.ts';
+import { type LiveRoutes, type Origin, originName, readRoutes } from './site.ts';
+
+const ID_CHARS = 12;
+
+export interface ProbePlan {
+  readonly id: string;
+  readonly app: string;
+  readonly probe: AppProbe;
+  /** The name to request, and the entry of the app's `hosts` that covers it. */
+  readonly host: string;
+  readonly site: string;
+  /** Undefined if the host has lost its routes. */
+  readonly listener: StoredListener | undefined;
+  /** The IDs of the host's routes on that listener. Those of providers are not among them. */
+  readonly routes: readonly string[];
+  readonly isClosed: boolean;
+  /** True if the host is served only over HTTPS, and its first certificate has not been issued. */
+  readonly awaitsCertificate: boolean;
+  readonly mayUseSecret: boolean;
+}
+
+export interface AppPlan {
+  /** The routes of all its hosts, as `listener/route ID`, and their pools. */
+  readonly routes: readonly string[];
+  readonly pools: ReadonlySet<string>;
+  readonly probes: readonly ProbePlan[];
+}
+
+const liveRoutes = new DigestCache<LiveRoutes>();
+const routeIds = new WeakMap<StoredRoute, string>();
+const idOf = (route: StoredRoute): string =>
+  routeIds.getOrInsertComputed(route, () => routeId(routeSpec(route as RouteConfig)));
+
+/** Reads the listeners once for all apps. A file may still list a host that another app has got since. */
+function originsOf(state: ReadonlyState, app: string, host: string): readonly Origin[] {
+  const { apps, listeners, appClaims } = state;
+  const all = liveRoutes.get(apps, [apps.lo, apps.hi, listeners.lo, listeners.hi], () => {
+    const files = probedApps(state).values();
+    return readRoutes(state, new Set(files.flatMap(({ hosts }) => hosts)));
+  });
+  return appClaims.get(keyOf('host', host)) === app ? (all.get(host) ?? []) : [];
+}
+
+/** Returns what a visitor of this node would request. The query is left out, because it can hold a token. */
+export function probeUrl(node: NodePorts, { host, listener, probe }: ProbePlan): string {
+  const { protocol = 'http', port = 80 } = listener ?? {};
+  return originName(host, { protocol, port: clientPort(node, port) ?? port }) + probe.path.replace(/\?.*/, '');
+}
+
+export function planProbes(state: ReadonlyState, name: string): AppPlan {
+  const app = probedApps(state).get(name) ?? { hosts: [], probes: [] };
+  const choice = new CertificateChoice(state);
+  const isPending = ({ listener, host }: Origin): boolean =>
+    choice.chosen(listener.name, host, true) === null && choice.chosen(listener.name, host) !== null;
+  const probes = (app.probes ?? []).flatMap((probe): ProbePlan[] => {
+    const requested = probedHost(app, probe);
+    if (requested === null) return [];
+    const { name: host, site } = requested;
+    const origins = originsOf(state, name, site);
+    const main = mainOrigin(origins);
+    // HTTP serves a new site until its certificate is issued, unless it has a login.
+    const plain = origins.find(({ listener, routes }) => listener.protocol === 'http' && !routes.some(isUpgrade));
+    const origin = main !== undefined && isPending(main) ? (plain ?? main) : main;
+    const { headersSecret } = probe;
+    const plan: ProbePlan = {
+      id: hash('sha256', JSON.stringify([name, host, probe]), 'base64url').slice(0, ID_CHARS),
+      app: name,
+      probe,
+      host,
+      site,
+      listener: origin && state.listeners.get(origin.listener.name),
+      routes: origin?.routes.map(idOf) ?? [],
+      isClosed: isClosed(origin?.routes ?? []),
+      awaitsCertificate: origin !== undefined && isPending(origin),
+      mayUseSecret: headersSecret === undefined || isPermitted(state, `secret/${headersSecret}`, name),
+    };
+    return [plan];
+  });
+  const all = app.hosts.flatMap((host) => originsOf(state, name, host));
+  return {
+    routes: all.flatMap(({ listener, routes }) => routes.map((route) => `${listener.name}/${idOf(route)}`)),
+    pools: new Set(all.flatMap(({ routes }) => routes.flatMap(poolsOf))),
+    probes,
+  };
+}

@@ -1,0 +1,46 @@
+/** What the leader has seen of the probes of apps. The feature `probes` provides it to guards and problems. */
+import type { ProbeOutcome } from '@flotilla/shared';
+
+/** Times are values of `performance.now()`. */
+export interface ProbeFailure {
+  /** The first and the latest of the failures in a row. */
+  readonly first: ProbeOutcome;
+  readonly latest: ProbeOutcome;
+  readonly sinceMs: number;
+  /** From the start of the first to the end of the latest. */
+  readonly forMs: number;
+  readonly count: number;
+}
+
+export interface ProbeState {
+  /** The entry of the app's `hosts` that it requests. */
+  readonly site: string;
+  /** Names it without any part of its path that could be a token, such as `GET shop.example.com/orders/*`. */
+  readonly label: string;
+  /** Its latest pass, if this leader has seen one. */
+  readonly passed: ProbeOutcome | null;
+  /** Null unless its latest result is a failure. */
+  readonly failure: ProbeFailure | null;
+  /** When it has last failed, or null if this leader knows of no failure. */
+  readonly failedMs: number | null;
+}
+
+export interface ProbedApp {
+  readonly name: string;
+  /** The routes of all its hosts, as `listener/route ID`. */
+  readonly routes: readonly string[];
+  readonly probes: readonly ProbeState[];
+}
+
+export interface ProbeStates {
+  /** Empty on a follower. */
+  apps(): readonly ProbedApp[];
+  /** Runs the probes of an app more often for a moment, and sends them to `pool` on the routes whose split has it. */
+  hurry(app: string, pool: string | null): void;
+}
+
+declare module './member-hooks.ts' {
+  interface MemberServices {
+    readonly probes: ProbeStates;
+  }
+}

@@ -1,0 +1,84 @@
+/** The probes of an app: requests whose responses define that it works. The feature `probes` sends them. */
+import Type from 'typebox';
+import type { ErrorDetail } from '../errors.ts';
+import { closed, id, sparse, text, withDefault } from '../schema/index.ts';
+import { canonicalHost, isAddress } from './hosts.ts';
+
+const PROBES_MAX_COUNT = 10;
+const PATH_MAX_CHARS = 1_024;
+export const PROBE_DEFAULT_STATUS = 200;
+
+export const ProbesSchema = sparse(
+  12,
+  Type.Array(
+    closed({
+      path: Type.String({ maxLength: PATH_MAX_CHARS, description: 'The path to request with GET. It may have a query.' }),
+      host: Type.Optional(text("One of the app's hosts, or a name below its wildcard. The default is its first host.")),
+      headersSecret: Type.Optional(id('A secret with one header per line, such as `Cookie: session=…`.')),
+      status: withDefault(
+        Type.Integer({ minimum: 200, maximum: 599, description: 'The expected status. Redirects are not followed.' }),
+        PROBE_DEFAULT_STATUS,
+      ),
+      text: Type.Optional(text('A text that the first 256 KiB of the body must contain.')),
+    }),
+    {
+      maxItems: PROBES_MAX_COUNT,
+      description: 'Requests that must work. They test new servers and guarded changes, and run every 15 s.',
+    },
+  ),
+);
+
+export interface AppProbe {
+  readonly path: string;
+  readonly host?: string;
+  readonly headersSecret?: string;
+  readonly status?: number;
+  readonly text?: string;
+}
+
+interface ProbedApp {
+  readonly hosts: readonly string[];
+  readonly probes?: readonly AppProbe[];
+  readonly listener?: { readonly tls?: { readonly clientCa?: string | null; readonly clientAuth?: string } | null } | null;
+}
+
+/** Returns the name that a probe requests, and the entry of `hosts` that covers it. Null if none does. */
+export function probedHost({ hosts }: ProbedApp, probe: AppProbe): { name: string; site: string } | null {
+  const name = canonicalHost(probe.host ?? hosts[0]?.replace(/^\*/, 'www') ?? '');
+  if (name === null || name.startsWith('*')) return null;
+  const covering = hosts.filter((host) => host.startsWith('*') && !isAddress(name) && name.endsWith(host.slice(1)));
+  const site = hosts.includes(name) ? name : covering.toSorted((a, b) => b.length - a.length)[0];
+  return site === undefined ? null : { name, site };
+}
+
+/** Whether a listener with these TLS settings refuses a client without a certificate. */
+export const requiresClientCertificate = (tls: NonNullable<ProbedApp['listener']>['tls']): boolean =>
+  Boolean(tls?.clientCa) && (tls?.clientAuth ?? 'require') === 'require';
+
+/** Whether one of the values of `--accept` names the probe. Its query does not count. */
+export function isProbeAccepted({ url }: { readonly url: string }, accept: readonly string[]): boolean {
+  const { hostname, pathname } = new URL(url);
+  return accept.some((text) => {
+    const named = /^(\/|https?:)/.test(text) ? URL.parse(text, url) : null;
+    return text === 'all' || (named?.hostname === hostname && named.pathname === pathname);
+  });
+}
+
+export function* probeErrors(app: ProbedApp): Generator<ErrorDetail> {
+  const { probes = [] } = app;
+  for (const [at, probe] of probes.entries()) {
+    // A server that resolves `//name` or `/\name` as a URL would read it as another host.
+    if (!/^\/(?![/\\])[!-"$-~]*$/.test(probe.path))
+      yield {
+        path: `probes[${at}].path`,
+        message: 'must start with a single slash, and have no # or spaces; percent-encode characters outside ASCII',
+      };
+    if (probe.host !== undefined && probedHost(app, probe) === null)
+      yield { path: `probes[${at}].host`, message: "must be one of the app's hosts, or a name below its wildcard" };
+  }
+  if (probes.length > 0 && requiresClientCertificate(app.listener?.tls))
+    yield {
+      path: 'probes',
+      message: 'cannot pass a listener that requires a client certificate; remove them, and use deploy --check',
+    };
+}
