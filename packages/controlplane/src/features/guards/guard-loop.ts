@@ -57,6 +57,7 @@ export class GuardLoop {
     for (const id of term.bindErrors.keys()) if (!state.members.has(id)) term.bindErrors.delete(id);
     for (const id of nodes) if (!term.polled.has(id)) void this.#poll(term, id);
     this.#compareShifts(term, nodes);
+    term.supervisor.probes = this.#node.gate.member.optionalService('probes');
     if (term.isProposing) return;
     const isComplete = nodes.every((id) => term.tried.has(id));
     const proposals = term.supervisor.review(state, term.reports.splice(0), term.bindErrors, performance.now());

@@ -123,8 +123,8 @@ export class Coverage {
     });
   }
 
-  /** Describes what the traffic has not tested. */
-  unseen(baseline: ReadonlyMap<string, rule.Counts>): string[] {
+  /** Describes what the traffic has not tested. The `proven` routes need none, because probes have tested them. */
+  unseen(baseline: ReadonlyMap<string, rule.Counts>, proven: ReadonlySet<string> = new Set()): string[] {
     const where = this.#shift === null ? '' : ` on pool ${this.#shift.to}`;
     const count = this.#routes.values().reduce((total, { testedCount }) => total + testedCount, 0);
     const tooFew = `${count} requests${where} could be compared, and a verdict needs ${rule.EVIDENCE_MIN_COUNT}`;
@@ -133,14 +133,15 @@ export class Coverage {
       // Without a baseline, only a response tells a long poll from a request that hangs.
       if (openStallsCount > 0 && !baseline.has(seriesKey('stalled', key)))
         return `${label}: ${openStallsCount} requests still have no response; they hang or are long polls`;
-      if (testedCount > 0) return [];
+      if (testedCount > 0 || proven.has(key)) return [];
       if (later.failed.requests > 0) return `${label} had no requests${where} before a later change`;
       if (all.turnedAway.requests > all.failed.requests)
         return `${label} had no requests${where} that reached a backend; the cache or a filter has answered them`;
       return `${label} had no requests${where}${mayUseKernel ? ' that a guard can see; those that the kernel forwards are not counted' : ''}`;
     });
+    const needsTraffic = proven.size === 0 || proven.size < this.#scope.routes.size;
     return [
-      ...(count < rule.EVIDENCE_MIN_COUNT ? [tooFew] : []),
+      ...(count < rule.EVIDENCE_MIN_COUNT && needsTraffic ? [tooFew] : []),
       ...routes,
       ...Array.from(this.#unseenListeners, (name) => `listener ${name} had no successful new connections`),
     ];

@@ -1,6 +1,7 @@
 /** The leader's part of all guards: turns the reports of the nodes into commands. Pure: the time is a parameter. */
 import type { AffectedBackend } from '@flotilla/shared';
 import { RISE_MS } from '@flotilla/shared/harm-rule';
+import type { ProbeStates } from '../../../node/probe-states.ts';
 import { isFullMesh } from '../../../state/full-mesh.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
 import { BASELINE_WAIT_MS, LEADER_KEPT_ROWS_COUNT, REPORTS_KEPT_MS } from './limits.ts';
@@ -10,7 +11,11 @@ import type { GuardBaseline, GuardDecision, GuardVerdict } from './commands.ts';
 import type { Report } from './series.ts';
 import { sumReports } from './sum-reports.ts';
 import type { BindErrors } from './outages.ts';
+import { affectedApps } from './probe-evidence.ts';
 import { NO_COMPARISON, type PoolComparison, Watch } from './watch.ts';
+
+/** A change of a shared listener affects all apps. The probes of the others keep their usual interval. */
+const HURRIED_APPS_MAX_COUNT = 16;
 
 export type GuardProposal =
   | Omit<GuardBaseline, 'v'>
@@ -23,6 +28,8 @@ export class GuardSupervisor {
   readonly affected = new Map<string, readonly AffectedBackend[]>();
   /** What the new pool of each shift refuses to serve, by the revision of its guard. The caller keeps it up to date. */
   readonly comparisons = new Map<number, PoolComparison>();
+  /** The caller sets it once the probes of apps are known. */
+  probes: ProbeStates | undefined;
   /** By `stepRevision`. `isFed` is set once the watch has its baseline and the reports so far. */
   readonly #watches = new Map<number, { readonly watch: Watch; isFed: boolean }>();
   /** The latest reports of all nodes. */
@@ -50,6 +57,8 @@ export class GuardSupervisor {
         isFed: false,
       }));
       const { watch } = entry;
+      watch.probedApps = affectedApps(watch.scope, this.probes?.apps() ?? []);
+      for (const { name } of watch.probedApps.slice(0, HURRIED_APPS_MAX_COUNT)) this.probes?.hurry(name, row.shift?.to ?? null);
       const baseline = state.guardBaselines.get(key);
       if (baseline === undefined) {
         if (nowMs - watch.startMs < BASELINE_WAIT_MS) continue;

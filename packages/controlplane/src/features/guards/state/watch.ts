@@ -1,6 +1,7 @@
 /** Watches one change, or one step of a shift: collects its traffic and judges it. Pure: reports and time are parameters. */
 import { type HarmKind, LEVEL_OF } from '@flotilla/shared';
 import * as rule from '@flotilla/shared/harm-rule';
+import type { ProbedApp } from '../../../node/probe-states.ts';
 import { clusterLevel } from '../../../state/feature-level.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
 import { readHistory } from '../../configuration/state/index.ts';
@@ -12,6 +13,7 @@ import { Coverage } from './coverage.ts';
 import { describe, describeAll, type Harm, verdict } from './evidence.ts';
 import { netChange } from './later-changes.ts';
 import { type BindErrors, Outages } from './outages.ts';
+import { type ProbeEvidence, probeEvidence } from './probe-evidence.ts';
 import { type AffectedRoute, type Scope, scopeOf } from './scope.ts';
 import {
   ALL_ROUTES,
@@ -43,6 +45,8 @@ export class Watch {
   /** When the change was first seen. */
   startMs: number;
   comparison = NO_COMPARISON;
+  /** The apps with probes that the change affects. */
+  probedApps: readonly ProbedApp[] = [];
   readonly #share: number;
   /** Whether only the errors of the new pool of a shift are harm. An undo would add to those of the old pool. */
   readonly #isByPool: boolean;
@@ -160,7 +164,8 @@ export class Watch {
     const outages = this.#outages.check({ state, bindErrors, baseline: this.#before, later }, nowMs);
     const { objections } = this.comparison;
     const certain = objections.filter(({ strength }) => strength === 'certain');
-    const findings = [...outages, ...describeAll(harmed, this.row), ...avoided, ...certain];
+    const probes = probeEvidence(this, this.probedApps, (revision) => this.#laterScope(state, revision));
+    const findings = [...outages, ...describeAll(harmed, this.row), ...avoided, ...certain, ...probes.harm];
     if (findings[0] !== undefined)
       return verdict(
         findings[0].kind,
@@ -171,7 +176,7 @@ export class Watch {
       errors === null && state.members.get(id)?.alive === true ? id : [],
     );
     const isPending = this.#outages.current.length + this.#avoidances.current.length + objections.length > 0;
-    const isUnsettled = silent.length > 0 || isPending || judged.some((series) => rule.isRising(observe(series)));
+    const isUnsettled = silent.length > 0 || isPending || probes.isPending || judged.some((series) => rule.isRising(observe(series)));
     if (isUnsettled && overdueMs < rule.RISE_MS) return null;
     const likely = objections.filter(({ strength }) => strength === 'likely');
     if (likely[0] !== undefined && poolCondition(state, this.row.shift?.from ?? '') === 'up')
@@ -179,7 +184,7 @@ export class Watch {
         likely[0].kind,
         likely.map(({ text }) => text),
       );
-    const found = this.#finalVerdict(state, judged, silent, nowMs);
+    const found = this.#finalVerdict(state, judged, { silent, probes }, nowMs);
     const mayBeResumed = this.row.shift !== null && found.result === 'inconclusive';
     return mayBeResumed && clusterLevel(state) >= LEVEL_OF.pastEvidence
       ? { ...found, failures: failuresOf(suspects) }
@@ -194,23 +199,23 @@ export class Watch {
   #finalVerdict(
     state: ReadonlyState,
     judged: readonly Series[],
-    silent: readonly string[],
+    { silent, probes }: { readonly silent: readonly string[]; readonly probes: ProbeEvidence },
     nowMs: number,
   ): StepVerdict {
     const { total } = this.#coverage;
-    const failing = this.#failing(state, judged, nowMs);
+    const failing = [...this.#failing(state, judged, nowMs), ...probes.failing];
     const texts = failing.map(({ text }) => text);
     const blamed = failing.find(({ kind }) => this.#isNewPoolToBlame(state, kind));
     if (blamed !== undefined) return verdict(blamed.kind, [...new Set([blamed.text, ...texts])]);
     const unseen = [
       ...silent.map((id) => `node ${id} did not report its requests`),
-      ...this.#coverage.unseen(this.#before),
+      ...this.#coverage.unseen(this.#before, probes.provenRoutes),
     ];
     const reasons = [...texts, ...unseen];
     if (reasons.length === 0) {
       const all = this.#seriesOf('errors', ALL_ROUTES, ALL_ROUTES_LABEL);
       const summary = describe(all, { ...total, forMs: nowMs - this.startMs }, this.row);
-      return verdict('healthy', [summary, ...this.comparison.notes]);
+      return verdict('healthy', [...(total.requests > 0 ? [summary] : []), ...probes.notes, ...this.comparison.notes]);
     }
     const shown = reasons.slice(0, EVIDENCE_MAX_COUNT - 1);
     const more = reasons.length > shown.length ? `and ${reasons.length - shown.length} more; ` : '';
