@@ -19,9 +19,11 @@ export interface ProbeVerdict {
 
 export function judgeProbes(all: readonly ProbeOutcome[], server: string, accept: readonly string[]): ProbeVerdict {
   const outcomes = all.filter((outcome) => outcome.result === 'passed' || !isProbeAccepted(outcome, accept));
-  const { passed = [], failed = [], skipped = [] } = Object.groupBy(outcomes, ({ result }) =>
-    result === 'passed' || result === 'failed' ? result : 'skipped',
-  );
+  const {
+    passed = [],
+    failed = [],
+    skipped = [],
+  } = Object.groupBy(outcomes, ({ result }) => (result === 'passed' || result === 'failed' ? result : 'skipped'));
   return {
     failed: failed.map(({ url, detail, status }) => ({
       text: `the probe GET ${url} fails on ${server}: ${detail}`,

@@ -12,7 +12,10 @@ export const ProbesSchema = sparse(
   12,
   Type.Array(
     closed({
-      path: Type.String({ maxLength: PATH_MAX_CHARS, description: 'The path to request with GET. It may have a query.' }),
+      path: Type.String({
+        maxLength: PATH_MAX_CHARS,
+        description: 'The path to request with GET. It may have a query.',
+      }),
       host: Type.Optional(text("One of the app's hosts, or a name below its wildcard. The default is its first host.")),
       headersSecret: Type.Optional(id('A secret with one header per line, such as `Cookie: session=…`.')),
       status: withDefault(
@@ -39,7 +42,9 @@ export interface AppProbe {
 interface ProbedApp {
   readonly hosts: readonly string[];
   readonly probes?: readonly AppProbe[];
-  readonly listener?: { readonly tls?: { readonly clientCa?: string | null; readonly clientAuth?: string } | null } | null;
+  readonly listener?: {
+    readonly tls?: { readonly clientCa?: string | null; readonly clientAuth?: string } | null;
+  } | null;
 }
 
 /** Returns the name that a probe requests, and the entry of `hosts` that covers it. Null if none does. */

@@ -35,7 +35,7 @@ export function probeRoutes(app: FastifyInstance, node: NodeServices, dispatcher
     },
   });
   routes.add('POST /v1/pools/:pool/backends/:name/app-probes', {
-    summary: "Send the probes whose routes lead to the pool to this backend, even if it is out of service",
+    summary: 'Send the probes whose routes lead to the pool to this backend, even if it is out of service',
     role: 'operator',
     params: closed({ pool: idParameter, name: idParameter }),
     body: Type.Union([

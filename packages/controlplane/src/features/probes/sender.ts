@@ -60,7 +60,13 @@ export class Sender {
 
     const id = ++this.#lastId;
     const token = randomBytes(TOKEN_BYTES).toString('hex');
-    const connection = { token, listener: listener.name, port: listener.port + settings.portOffset, routes, destination };
+    const connection = {
+      token,
+      listener: listener.name,
+      port: listener.port + settings.portOffset,
+      routes,
+      destination,
+    };
     const opened = await this.#call({ type: 'open-probe', id, connection });
     if (opened?.type !== 'probe-opened' || opened.port === null) return NOT_SERVING;
     const page = await visitPage({

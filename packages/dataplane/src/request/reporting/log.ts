@@ -99,7 +99,8 @@ function noteArrival({ client, engine }: Exchange): void {
 
 /** Ends the current attempt, if there is one, because another follows. The access log has lines only for requests. */
 export function logRetried(exchange: Exchange): void {
-  if (exchange.attemptBackend !== null && exchange.client.probe === null) countRetried(exchange, exchange.attemptBackend);
+  if (exchange.attemptBackend !== null && exchange.client.probe === null)
+    countRetried(exchange, exchange.attemptBackend);
   forgetAttempt(exchange);
 }
 

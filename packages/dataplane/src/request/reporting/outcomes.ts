@@ -19,7 +19,8 @@ const QUEUE_ERRORS: readonly HttpError[] = [ERROR.noBackend, ERROR.queueFull, ER
 const DEADLINE_SEEN_RATIO = 0.5;
 
 /** Returns the backend for which the attempt counts. A probe with a wrong path must not get a backend ejected. */
-export const judgedBackend = ({ client, backend }: Exchange): Backend | null => (client.probe === null ? backend : null);
+export const judgedBackend = ({ client, backend }: Exchange): Backend | null =>
+  client.probe === null ? backend : null;
 
 // ---- events of an attempt ----
 

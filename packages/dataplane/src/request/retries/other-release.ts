@@ -25,7 +25,8 @@ export function triesOtherRelease(exchange: Exchange, response: ResponseHead): b
   const isMissing = isFile && isMissingFile(path, { status, contentType, location });
   const isServed = isFile && !isMissing && (status < 300 || status === 304);
   const mixed = mixedReleases.get(pool?.spec.name ?? '') ?? [];
-  const other = isMissing && mayRepeat(exchange) && !isForOneBackend(exchange.client.probe) ? findOther(exchange, mixed) : null;
+  const other =
+    isMissing && mayRepeat(exchange) && !isForOneBackend(exchange.client.probe) ? findOther(exchange, mixed) : null;
   if (other !== null) selector.beginDetour(other.pool, other.backend);
   // Any other response than the file comes from the client's own server, which knows its session.
   return other !== null || (!isServed && selector.endDetour());

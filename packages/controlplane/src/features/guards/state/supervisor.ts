@@ -58,7 +58,8 @@ export class GuardSupervisor {
       }));
       const { watch } = entry;
       watch.probedApps = affectedApps(watch.scope, this.probes?.apps() ?? []);
-      for (const { name } of watch.probedApps.slice(0, HURRIED_APPS_MAX_COUNT)) this.probes?.hurry(name, row.shift?.to ?? null);
+      for (const { name } of watch.probedApps.slice(0, HURRIED_APPS_MAX_COUNT))
+        this.probes?.hurry(name, row.shift?.to ?? null);
       const baseline = state.guardBaselines.get(key);
       if (baseline === undefined) {
         if (nowMs - watch.startMs < BASELINE_WAIT_MS) continue;

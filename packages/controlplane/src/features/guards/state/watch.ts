@@ -176,7 +176,8 @@ export class Watch {
       errors === null && state.members.get(id)?.alive === true ? id : [],
     );
     const isPending = this.#outages.current.length + this.#avoidances.current.length + objections.length > 0;
-    const isUnsettled = silent.length > 0 || isPending || probes.isPending || judged.some((series) => rule.isRising(observe(series)));
+    const isUnsettled =
+      silent.length > 0 || isPending || probes.isPending || judged.some((series) => rule.isRising(observe(series)));
     if (isUnsettled && overdueMs < rule.RISE_MS) return null;
     const likely = objections.filter(({ strength }) => strength === 'likely');
     if (likely[0] !== undefined && poolCondition(state, this.row.shift?.from ?? '') === 'up')

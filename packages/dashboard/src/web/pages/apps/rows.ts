@@ -16,7 +16,14 @@ export interface AppRow extends AppSummary {
   readonly problems: readonly Problem[];
 }
 
-const HOST_CODES = ['site-failing', 'probe-failing', 'clients-giving-up', 'host-taken', 'host-without-route', 'certificate-wrong'];
+const HOST_CODES = [
+  'site-failing',
+  'probe-failing',
+  'clients-giving-up',
+  'host-taken',
+  'host-without-route',
+  'certificate-wrong',
+];
 
 /** The code determines what the subject is, because a pool can have the name of a node or of a certificate. */
 function concerns(problem: Problem, app: AppSummary, certificates: readonly string[]): boolean {
