@@ -77,7 +77,7 @@ it('passes the PROXY protocol, address rules, limits and the cache, but not a lo
     filters: [
       { type: 'deny', when: { not: [{ clientIp: ['10.1.0.0/16'] }] } },
       { type: 'rate-limit', requests: 1, perMs: 3_600_000 },
-      { type: 'cache', ignoreCookies: true },
+      { type: 'cache' },
       { type: 'basic-auth', users: 'users', when: { pathPrefix: '/account' } },
     ],
     probes: [...WELCOME, { path: '/account', headersSecret: 'member' }, { path: '/account', status: 401 }],
