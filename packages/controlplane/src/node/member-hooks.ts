@@ -2,11 +2,15 @@
 import type { ProxyStats, RemovedNames, RoutingSnapshot, WatchChange } from '@flotilla/shared';
 import type { Caller } from '../rpc/delegated-call.ts';
 import type { Changes, DrainRow } from '../state-machine/index.ts';
+import type { ProbeStates } from '../state/probe-states.ts';
 import type { ReadinessFacts } from '../views/readiness.ts';
 import type { Finding } from './finding.ts';
 
 /** Objects that features share through `Member.provide`. Each feature adds its own by declaration merging. */
-export interface MemberServices {}
+export interface MemberServices {
+  /** Declared here, because its provider depends on the features that read it. */
+  readonly probes: ProbeStates;
+}
 
 /**
  * The phases of a round of leader tasks. Tasks run one after the other, and within a phase in the order of the feature

@@ -24,7 +24,14 @@ export interface VisitedPage {
 }
 
 /** The fields of a check that a single request does not use. */
-const UNUSED = { intervalMs: 0, healthyAfter: 0, unhealthyAfter: 0, observers: 'any', expectStatus: [], port: null } as const;
+const UNUSED = {
+  intervalMs: 0,
+  healthyAfter: 0,
+  unhealthyAfter: 0,
+  observers: 'any',
+  expectStatus: [],
+  port: null,
+} as const;
 
 /** Returns null if this node lacks a socket. */
 export function visitPage(page: PageVisit): Promise<VisitedPage | null> {

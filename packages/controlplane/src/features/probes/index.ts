@@ -1,7 +1,7 @@
 /**
  * Sends the probes of apps through the listeners: regularly, for guards, and to a server that gets no clients yet.
  * README.md describes the design.
- * @dependsOn apps, configuration, health
+ * @dependsOn apps, configuration, health, problems
  */
 import type { Feature } from '../../node/feature.ts';
 import { whileConfigured } from '../../node/while-configured.ts';

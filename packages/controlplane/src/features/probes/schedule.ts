@@ -1,7 +1,7 @@
 /** Decides, for one term of leadership, when the probes of each app run, and remembers their results. */
 import { groupPath, type ProbeOutcome, type Problem, problemId } from '@flotilla/shared';
 import type { Finding } from '../../node/finding.ts';
-import type { ProbedApp, ProbeState, ProbeStates } from '../../node/probe-states.ts';
+import type { ProbedApp, ProbeState, ProbeStates } from '../../state/probe-states.ts';
 import type { AppPlan, ProbePlan } from '../apps/index.ts';
 import { RUNNING_APPS_MAX_COUNT } from './limits.ts';
 

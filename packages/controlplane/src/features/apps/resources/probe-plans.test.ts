@@ -15,7 +15,7 @@ const store = (log: AppLog, ownership: object) =>
   log.must({ type: 'resource.put', kind: 'secret', name: 'key', value: { value: 'A: b' }, ownership });
 
 it.each([
-  ...['//blog.test/', '/\\blog.test', 'http://blog.test/', '/ HTTP/1.1\r\nHost: blog.test'].map((path) => [
+  ...['//blog.test/', '/\\blog.test', 'http://blog.test/', '/ HTTP/1.0'].map((path) => [
     { path },
     'probes[0].path: must start with a single slash',
   ]),

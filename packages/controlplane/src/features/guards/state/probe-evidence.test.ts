@@ -1,7 +1,7 @@
 /** Tests which results of probes count for or against a guarded change. */
 import type { ProbeOutcome } from '@flotilla/shared';
 import { expect, it } from 'vitest';
-import type { ProbeState } from '../../../node/probe-states.ts';
+import type { ProbeState } from '../../../state/probe-states.ts';
 import { probeEvidence } from './probe-evidence.ts';
 import type { Scope } from './scope.ts';
 import type { GuardRow } from './tables.ts';
@@ -22,7 +22,10 @@ const scopeOf = (routes: Record<string, string[]>, listener?: object) =>
   }) as unknown as Scope;
 const OWN = scopeOf({ 'web/a': ['shop'] });
 
-function judge(probe: Partial<ProbeState>, { scope = OWN, later = null as Scope | null, shift = null as unknown } = {}) {
+function judge(
+  probe: Partial<ProbeState>,
+  { scope = OWN, later = null as Scope | null, shift = null as unknown } = {},
+) {
   const probes = [{ site: '', label: 'GET /', passed: outcome(9), failure: null, failedMs: null, ...probe }];
   const row = { revision: REVISION, stepRevision: REVISION, shift } as GuardRow;
   const found = probeEvidence({ scope, row }, [{ name: 'shop', routes: ['web/a', 'web/b'], probes }], () => later);

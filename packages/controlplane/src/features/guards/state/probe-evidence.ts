@@ -1,6 +1,6 @@
 /** What the probes of apps show about a guarded change. Pure. */
 import { isProbeAccepted } from '@flotilla/shared/apps';
-import type { ProbedApp, ProbeState } from '../../../node/probe-states.ts';
+import type { ProbedApp, ProbeState } from '../../../state/probe-states.ts';
 import type { Harm } from './evidence.ts';
 import type { Scope } from './scope.ts';
 import type { GuardRow } from './tables.ts';

@@ -1,7 +1,7 @@
 /** The leader's part of all guards: turns the reports of the nodes into commands. Pure: the time is a parameter. */
 import type { AffectedBackend } from '@flotilla/shared';
 import { RISE_MS } from '@flotilla/shared/harm-rule';
-import type { ProbeStates } from '../../../node/probe-states.ts';
+import type { ProbeStates } from '../../../state/probe-states.ts';
 import { isFullMesh } from '../../../state/full-mesh.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
 import { BASELINE_WAIT_MS, LEADER_KEPT_ROWS_COUNT, REPORTS_KEPT_MS } from './limits.ts';

@@ -1,7 +1,7 @@
 /** Watches one change, or one step of a shift: collects its traffic and judges it. Pure: reports and time are parameters. */
 import { type HarmKind, LEVEL_OF } from '@flotilla/shared';
 import * as rule from '@flotilla/shared/harm-rule';
-import type { ProbedApp } from '../../../node/probe-states.ts';
+import type { ProbedApp } from '../../../state/probe-states.ts';
 import { clusterLevel } from '../../../state/feature-level.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
 import { readHistory } from '../../configuration/state/index.ts';

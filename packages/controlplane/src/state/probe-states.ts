@@ -1,4 +1,4 @@
-/** What the leader has seen of the probes of apps. The feature `probes` provides it to guards and problems. */
+/** What the leader has seen of the probes of apps. It is not replicated; guards and problems judge by it. */
 import type { ProbeOutcome } from '@flotilla/shared';
 
 /** Times are values of `performance.now()`. */
@@ -37,10 +37,4 @@ export interface ProbeStates {
   apps(): readonly ProbedApp[];
   /** Runs the probes of an app more often for a moment, and sends them to `pool` on the routes whose split has it. */
   hurry(app: string, pool: string | null): void;
-}
-
-declare module './member-hooks.ts' {
-  interface MemberServices {
-    readonly probes: ProbeStates;
-  }
 }
