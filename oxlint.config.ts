@@ -110,9 +110,9 @@ const pureImports = {
   /** Schemas are plain data and pure functions, so they are allowed too. */
   schemas: {
     libraries: '^([^.@t]|t[^y]|@[^f])',
-    entries: '^@flotilla/shared/([^ahsp]|api)',
+    entries: '^@flotilla/shared/([^ahprs]|api|ru)',
     words:
-      'Use the pure entries @flotilla/shared, @flotilla/shared/apps, @flotilla/shared/schema, @flotilla/shared/spare, @flotilla/shared/harm-rule and @flotilla/shared/packed.',
+      'Use the pure entries @flotilla/shared, @flotilla/shared/apps, @flotilla/shared/schema, @flotilla/shared/spare, @flotilla/shared/harm-rule, @flotilla/shared/releases and @flotilla/shared/packed.',
   },
 };
 

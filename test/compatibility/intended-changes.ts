@@ -3,6 +3,9 @@
  * step in the changelog.
  */
 export const INTENDED_CHANGES: readonly string[] = [
+  'answers: GET /v1/pools/{}/outcomes 200.nodes[].backends[].kinds: was removed',
+  'answers: GET /v1/pools/{}/outcomes 200.nodes[].backends[].kinds.GET /: was removed',
+  'answers: GET /v1/pools/{}/outcomes 200.nodes[].backends[].kinds.GET /.served: was removed',
   'commands: flotilla demo --data: was removed',
   'commands: flotilla demo --port-shift: was removed',
   'commands: flotilla explain --client-ip: was removed',

@@ -79,6 +79,7 @@ export const REQUESTS: readonly RecordedRequest[] = [
   ['POST', '/v1/guards/{:guard}/confirm', 200],
   ['POST', '/v1/guards/{:guard}/abort', 200],
   ['GET', '/v1/traffic/reports', 200],
+  ['GET', '/v1/traffic/responses', 200],
   ['DELETE', '/v1/pools/{new}/backends/{x}', 200],
   ['DELETE', '/v1/pools/{new}', 200],
   ['PUT', '/v1/certificates/{new}', 200, { body: CERTIFICATE_TWO }],

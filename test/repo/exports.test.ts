@@ -19,7 +19,7 @@ const EXTRA_ENTRIES: Readonly<Record<string, string>> = {
   '@flotilla/shared/spare': 'for the dashboard too, which bundles it',
   '@flotilla/shared/problems': 'for the dashboard too, which bundles it',
   '@flotilla/shared/harm-rule': 'its short names, such as `sum` and `Counts`, would be ambiguous in "."',
-  '@flotilla/shared/releases': 'only `deploy` and the guards of shifts compare releases',
+  '@flotilla/shared/releases': 'only `deploy` and guards compare releases',
   '@flotilla/shared/packed': 'loads msgpackr, which the proxy threads need not load',
   '@flotilla/shared/runtime': 'loads pino and does I/O, which pure folders must not',
   '@flotilla/shared/yaml': 'loads the YAML parsers, which only the CLI and the API need',

@@ -23,8 +23,8 @@ import { detachedText, isStoppedShort, progressText, resultText } from './text.t
 const POLL_MS = 250;
 /** Without a terminal, progress is a new line this often. */
 const PROGRESS_LINE_MS = 30_000;
-/** A watch continues for up to this long after its time while errors are rising. */
-const OVERTIME_MS = 20_000;
+/** A watch continues for up to this long after its time while there is a doubt. */
+const OVERTIME_MS = 180_000;
 /** The assumed length of a watch until the first response. */
 const UNKNOWN_WATCH_MS = 60_000;
 /** The command stops waiting for a watch in overtime when only this long is left to confirm the change. */

@@ -165,6 +165,7 @@ export const RESPONSES = {
   'GET /v1/traffic': CurrentTrafficSchema,
   'GET /v1/traffic/own': NodeTrafficSchema,
   'GET /v1/pools/:name/outcomes': traffic.PoolOutcomesSchema,
+  'GET /v1/traffic/responses': traffic.NodeResponsesSchema,
   'GET /v1/load': object({ items: array(BackendLoadSchema) }),
   'GET /v1/series': traffic.SeriesSchema,
   'GET /v1/series/own': traffic.NodeSeriesSchema,

@@ -85,7 +85,7 @@ export const TracedRequestSchema = object({ ...requestFields, number: integer('S
 
 export const peerResults = array(object({ id: string(), error: nodeError }), 'The other nodes that were queried.');
 
-export const ResponseSliceSchema = object({
+const ResponseSliceSchema = object({
   ageMs: integer('Age of the latest of these responses.'),
   revision: integer('The revision of the configuration that was served.'),
   route: string('`listener/route ID`'),
@@ -101,6 +101,11 @@ export const ResponseSliceSchema = object({
   ),
 });
 
+export const NodeResponsesSchema = object({
+  position: string('Pass it as `after` to get only newer responses.'),
+  slices: array(ResponseSliceSchema),
+});
+
 export const PoolOutcomesSchema = object({
   cursor: optional(string('Internal: with `after`, its value for the next request.')),
   nodes: array(
@@ -112,13 +117,6 @@ export const PoolOutcomesSchema = object({
         object({
           backend: string(),
           counts: map(integer(), 'Ended attempts by outcome, since the node started. A count falls only at a restart.'),
-          releaseCounts: optional(map(integer(), 'Internal: further counts with which releases are compared.')),
-          kinds: optional(
-            map(
-              map(integer()),
-              'Internal: recent results by kind of request. They are sampled unless releases are mixed.',
-            ),
-          ),
         }),
         'Backends without attempts are omitted.',
       ),
@@ -148,4 +146,5 @@ export type FailedRequest = Static<typeof FailedRequestSchema>;
 export type TracedRequest = Static<typeof TracedRequestSchema>;
 export type PoolOutcomes = Static<typeof PoolOutcomesSchema>;
 export type ResponseSlice = Static<typeof ResponseSliceSchema>;
+export type NodeResponses = Static<typeof NodeResponsesSchema>;
 export type Trace = Static<typeof TraceSchema>;

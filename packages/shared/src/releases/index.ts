@@ -4,4 +4,4 @@ export { ACCEPTABLE, BAD_RESULTS, Comparison, describeFinding, type Finding } fr
 export { describeCoverage } from './coverage.ts';
 export { PoolTraffic } from './pool-traffic.ts';
 export { decide, hasEnough, hasOldFailed, inspect, type LastOld, type Regression } from './step.ts';
-export { type BadResult, DOUBT_MAX_MS, type Strength } from './worse.ts';
+export { type BadResult, DOUBT_MAX_MS, errorLimitOf, looksWorse, type Strength } from './worse.ts';

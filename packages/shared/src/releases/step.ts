@@ -4,7 +4,7 @@ import { parseGroup, widerGroups } from '../responses/index.ts';
 import { type Acceptable, BAD_RESULTS, describeFinding, type Finding } from './comparison.ts';
 import { awaitsGroup } from './coverage.ts';
 import type { PoolTraffic } from './pool-traffic.ts';
-import { DOUBT_MAX_MS, type Strength } from './worse.ts';
+import { DOUBT_MAX_MS, errorLimitOf, type Strength } from './worse.ts';
 
 /** Every server is watched this long, and one with an error a little longer. */
 const WATCH_MIN_MS = 2_000;
@@ -143,12 +143,12 @@ export function decide<F extends Pick<Regression, 'strength' | 'waitMs'>>(
 export function hasOldFailed(traffic: PoolTraffic, nowMs: number): boolean {
   const { newTotal: renewed, oldBins, hasOldServers } = traffic;
   const old = recentOf(oldBins, nowMs);
-  const limit = Math.max(OLD_FAILING_RATIO, rule.limitOf(renewed));
+  const limit = Math.max(OLD_FAILING_RATIO, errorLimitOf({ bad: renewed.errors, total: renewed.requests }));
   const servedMs = oldBins.findLast(({ requests, errors }) => requests > errors)?.atMs ?? 0;
   const since = oldBins.filter(({ atMs }) => atMs >= servedMs).reduce(rule.sum, rule.NO_COUNTS);
   const hasStopped = since.errors >= STOPPED.errorsCount && nowMs - servedMs >= STOPPED.forMs;
   const haveAllStopped = renewed.errors === 0 && hasOldServers && hasStopped;
-  return renewed.requests > 0 && (haveAllStopped || (old.errors >= rule.ERRORS_MIN_COUNT && rule.isAbove(old, limit)));
+  return renewed.requests > 0 && (haveAllStopped || (old.errors >= rule.ERRORS_MIN_COUNT && rule.ratioOf(old) > limit));
 }
 
 /** Sums the last seconds, and earlier bins until there are enough requests. */

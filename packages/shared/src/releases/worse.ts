@@ -51,6 +51,8 @@ export interface Worse extends Share {
   readonly result: BadResult;
   readonly strength: Strength;
   readonly before: Share;
+  /** How many of the bad responses are independent of each other. */
+  readonly observations: number;
   /** When the rise began. */
   readonly sinceMs: number;
   /** Most of all requests are affected. */
@@ -63,6 +65,8 @@ export interface Circumstances {
   readonly nowMs: number;
   /** The share of all requests that may get a 4xx, if the user has set one. */
   readonly max4xxRatio?: number | undefined;
+  /** Replaces the floor for errors, if the caller counts something else as one. */
+  readonly errorFloor?: number | undefined;
   /** Only with affinity: the share of new visitors that reach the new release, and when sessions last had to move. */
   readonly affinity?: { readonly newShare: number; readonly movedMs: number } | undefined;
 }
@@ -86,6 +90,17 @@ const shareOf = (counts: Readonly<ResponseCounts>, result: BadResult): Share => 
   total: counts.total,
 });
 const withNoise = ({ bad, total }: Share): Share => ({ bad: Math.min(total, bad * NOISE_FACTOR), total });
+
+/** Returns the share of errors that all requests together may have. */
+export function errorLimitOf(before: Share, floor = FLOORS.error): number {
+  return Math.max(floor, before.total < EVIDENCE_MIN_COUNT ? UNKNOWN_FLOOR : 0, ratioOf(withNoise(before)));
+}
+
+/** Whether a share of errors is at least a doubt, if nothing is known about its course. */
+export function looksWorse(share: Share, before: Share, floor?: number): boolean {
+  const beyond = before.total < EVIDENCE_MIN_COUNT ? 0 : chanceBeyond(share, withNoise(before));
+  return Math.max(chanceAbove(share, errorLimitOf(before, floor)), beyond) <= CHANCES.possible;
+}
 
 /** A restart logs out the members whose sessions were in the memory of that server. */
 const mayBeLogout = ({ group, result }: Suspect): boolean =>
@@ -122,8 +137,10 @@ function evaluate(suspect: Suspect): Worse | null {
   const previous = suspect.before.groups.get(group) ?? noResponses();
   const before = shareOf(previous, result);
   const isUnknown = group === ALL && result === 'error' && before.total < EVIDENCE_MIN_COUNT;
-  const floor = isUnknown ? UNKNOWN_FLOOR : result === 'missing' ? (max4xxRatio ?? FLOORS.missing) : FLOORS[result];
-  const limit = Math.max(floor, ratioOf(withNoise(before)));
+  const floor = { ...FLOORS, missing: max4xxRatio ?? FLOORS.missing, error: suspect.errorFloor ?? FLOORS.error }[
+    result
+  ];
+  const limit = isUnknown ? errorLimitOf(before, floor) : Math.max(floor, ratioOf(withNoise(before)));
 
   const movedMs = affinity !== undefined && mayBeLogout(suspect) ? affinity.movedMs : -Infinity;
   const points = after.groups.get(group)?.filter(({ atMs }) => atMs > movedMs) ?? [];
@@ -151,8 +168,8 @@ function evaluate(suspect: Suspect): Worse | null {
   const all = after.sum(ALL, -Infinity, leftOut);
   const isOutage = rise.bad > OUTAGE_RATIO * all.total && (result === 'error' || all.success === 0);
   const strength = strengthOf(suspect, rise, { chance, limit, neverWorks, isOutage });
-  const { bad, total, firstMs: sinceMs } = rise;
-  return { group, result, strength, bad, total, before, sinceMs, isOutage, leftOut };
+  const { bad, total, observations, firstMs: sinceMs } = rise;
+  return { group, result, strength, bad, total, before, observations, sinceMs, isOutage, leftOut };
 }
 
 function hasOnlyFailed({ after, group }: Suspect): boolean {

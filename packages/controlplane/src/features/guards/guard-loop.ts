@@ -4,6 +4,7 @@ import { logFailure } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import type { NodeServices } from '../../node/feature.ts';
 import { isAffectedList } from '../overload/index.ts';
+import { ResponseFeed } from './response-feed.ts';
 import { GUARD_CALLER, ShiftTraffic } from './shift-traffic.ts';
 import { POLL_MS, POLL_TIMEOUT_MS } from './state/limits.ts';
 import { GuardSupervisor, type Report } from './state/index.ts';
@@ -21,6 +22,8 @@ class Term {
   readonly tried = new Set<string>();
   /** By the revision of the guard. */
   readonly shifts = new Map<number, ShiftTraffic>();
+  /** By `stepRevision`. */
+  readonly feeds = new Map<number, ResponseFeed>();
   isProposing = false;
 }
 
@@ -58,6 +61,7 @@ export class GuardLoop {
     for (const id of nodes) if (!term.polled.has(id)) void this.#poll(term, id);
     this.#compareShifts(term, nodes);
     term.supervisor.probes = this.#node.gate.member.optionalService('probes');
+    this.#fetchResponses(term, nodes);
     if (term.isProposing) return;
     const isComplete = nodes.every((id) => term.tried.has(id));
     const proposals = term.supervisor.review(state, term.reports.splice(0), term.bindErrors, performance.now());
@@ -84,6 +88,17 @@ export class GuardLoop {
       void traffic.update(nodes, shift.percent, Boolean(pools.get(shift.to)?.affinity));
       supervisor.comparisons.set(revision, traffic.comparison);
     }
+  }
+
+  #fetchResponses({ feeds, supervisor }: Term, nodes: readonly string[]): void {
+    const wanted = supervisor.wantedRoutes();
+    for (const step of feeds.keys()) if (!wanted.has(step)) feeds.delete(step);
+    for (const [step, routes] of wanted)
+      feeds
+        .getOrInsertComputed(step, () => new ResponseFeed(this.#node))
+        .read(nodes, routes)
+        .then((slices) => slices && supervisor.addResponses(this.#host.state, step, slices, performance.now()))
+        .catch((error: unknown) => logFailure(this.#node.log, error, 'cannot compare the responses for a guard'));
   }
 
   async #poll(term: Term, id: string): Promise<void> {

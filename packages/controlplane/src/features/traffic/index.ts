@@ -6,6 +6,7 @@ import type { Feature } from '../../node/feature.ts';
 import { currentTrafficRoutes } from './current-routes.ts';
 import { outcomeRoutes, type OwnOutcomes, ownOutcomesOf } from './outcome-routes.ts';
 import { ResponseLog } from './response-log.ts';
+import { type OwnResponses, responseRoutes } from './response-routes.ts';
 import { RouteMetrics } from './route-metrics.ts';
 import { seriesRoutes } from './routes.ts';
 import { TrafficSampler } from './sampler.ts';
@@ -13,6 +14,7 @@ import { TrafficSampler } from './sampler.ts';
 declare module '../../node/feature-hooks.ts' {
   interface FeatureHooks {
     readonly ownOutcomes?: OwnOutcomes;
+    readonly ownResponses?: OwnResponses;
   }
 }
 
@@ -22,6 +24,7 @@ export const traffic: Feature = (node) => {
   const routeMetrics = new RouteMetrics(() => gate.member?.host.state);
   const responses = new ResponseLog();
   const ownOutcomes = ownOutcomesOf(node, responses);
+  const ownResponses: OwnResponses = (routes, after) => responses.read({ routes }, after, performance.now());
   publisher.subscribe({
     onRouteCounts(routes) {
       series.window.addRoutes(routes, performance.now());
@@ -34,11 +37,13 @@ export const traffic: Feature = (node) => {
       seriesRoutes(app, { ...api, series });
       currentTrafficRoutes(app, api, () => series.measure());
       outcomeRoutes(app, node, ownOutcomes);
+      responseRoutes(app, api, ownResponses);
     },
     // The first periodic sample may be seconds away, and traffic before it would be missed.
     attach: () => ({ start: () => void series.measure(), onRouting: () => routeMetrics.invalidate() }),
     metrics: () => routeMetrics.families(),
     ownOutcomes,
+    ownResponses,
     recentLoad: () => series.last,
     close: () => series.close(),
   };

@@ -26,7 +26,7 @@ export function ownOutcomesOf({ api: { nodeId: id }, publisher }: NodeServices, 
       return { nodes: [{ id, error: 'its proxy threads do not report their counters', backends: [] }] };
     const outcomes = { id, error: null, backends: countAttempts(stats, pool) };
     if (after === undefined) return { nodes: [outcomes] };
-    const { position, slices } = log.read([pool], positionIn(after, id), performance.now());
+    const { position, slices } = log.read({ pool }, positionIn(after, id), performance.now());
     return { cursor: `${id}:${position}`, nodes: [{ ...outcomes, responses: slices }] };
   };
 }

@@ -3,7 +3,13 @@
  * stay as they arrive, and are summed only for a reader.
  */
 import { randomBytes } from 'node:crypto';
-import { type CountedResponse, type ResponseSlice, ResponseTable, type RouteCounts } from '@flotilla/shared';
+import {
+  type CountedResponse,
+  type NodeResponses,
+  type ResponseSlice,
+  ResponseTable,
+  type RouteCounts,
+} from '@flotilla/shared';
 
 const KEPT_MS = 600_000;
 /** For the GET requests of a pool, and again for its others. */
@@ -28,6 +34,8 @@ interface Queue {
   count: number;
 }
 
+type Wanted = { readonly pool: string } | { readonly routes: readonly string[] };
+
 const queueKey = (pool: string, isRead: boolean): string => `${pool}/${isRead ? 'reads' : 'others'}`;
 
 export class ResponseLog {
@@ -50,13 +58,16 @@ export class ResponseLog {
     if (this.#count > TOTAL_MAX_COUNT || atMs - this.#prunedMs > PRUNE_EVERY_MS) this.#prune(atMs);
   }
 
-  /** Returns the responses of these pools after a position, or all if that is not from this log. The oldest come first. */
-  read(pools: readonly string[], after: string, nowMs: number): { position: string; slices: ResponseSlice[] } {
+  /** Returns the responses after a position, or all if that is not from this log. The oldest come first. */
+  read(wanted: Wanted, after: string, nowMs: number): NodeResponses {
     const [run, seen] = after.split('-');
     const seenPosition = run === this.#run ? Number(seen) : 0;
-    const batches = pools
-      .flatMap((pool) => [true, false].flatMap((isRead) => this.#queues.get(queueKey(pool, isRead))?.batches ?? []))
+    const keys = 'pool' in wanted ? [queueKey(wanted.pool, true), queueKey(wanted.pool, false)] : this.#queues.keys();
+    const routes = 'routes' in wanted ? new Set(wanted.routes) : null;
+    const batches = [...keys]
+      .flatMap((key) => this.#queues.get(key)?.batches ?? [])
       .filter(({ position, atMs }) => position > seenPosition && nowMs - atMs <= KEPT_MS)
+      .map((batch) => ({ ...batch, responses: batch.responses.filter(({ route }) => routes?.has(route) ?? true) }))
       .sort((a, b) => a.position - b.position);
     return { position: `${this.#run}-${this.#position}`, slices: slicesOf(batches, nowMs) };
   }

@@ -15,16 +15,12 @@ export interface EarlierTraffic {
   readonly failingOpenMs: ReadonlyMap<string, number>;
 }
 
-export function trafficBefore(
-  state: ReadonlyState,
-  row: GuardRow,
-  all: readonly Report[],
-  startMs: number,
-): EarlierTraffic {
+/** Returns the revisions during which such changes were in effect, and their baselines. */
+export function attemptsBefore(state: ReadonlyState, row: GuardRow) {
   const guards = Array.from(state.guards.entries(), ([, guard]) => guard).sort((a, b) => a.revision - b.revision);
   const isJustUndone = ({ status, endedAt }: GuardRow): boolean =>
     status === 'undone' && (endedAt ?? 0) > row.startedAt - BASELINE_MS;
-  const attempts = guards
+  return guards
     .filter((guard) => guard.revision < row.revision && (guard.successor === row.revision || isJustUndone(guard)))
     .flatMap((last) =>
       withTakenOver(state, last).map((guard) => ({
@@ -35,6 +31,15 @@ export function trafficBefore(
         ),
       })),
     );
+}
+
+export function trafficBefore(
+  state: ReadonlyState,
+  row: GuardRow,
+  all: readonly Report[],
+  startMs: number,
+): EarlierTraffic {
+  const attempts = attemptsBefore(state, row);
   const runningAt = ({ revision }: Report) =>
     attempts.filter(({ from, until }) => revision >= from && revision < until);
   const recent = all.filter(({ revision, atMs }) => revision < row.revision && atMs > startMs - BASELINE_MS);

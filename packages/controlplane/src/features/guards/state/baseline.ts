@@ -1,23 +1,23 @@
 /** Computes what a guard compares with: the traffic that the affected routes and listeners had before the change. */
 import type { GuardSettings } from '@flotilla/shared/schema';
 import {
-  baselineOf,
   type Bin,
   type Counts,
   ERRORS_MIN_COUNT,
-  isAbove,
-  limitOf,
   NO_COUNTS,
+  ratioOf,
   sum,
+  TREND_MIN_COUNT,
 } from '@flotilla/shared/harm-rule';
 import { BASELINE_MAX_COUNT, BASELINE_MS } from './limits.ts';
 import type { EarlierTraffic } from './attempts.ts';
+import { baselineOf, isAbove } from './rule.ts';
 import type { AffectedRoute, Scope } from './scope.ts';
 import { ALL_ROUTES, listenerCounter, outcomesOf, routeCounts, routeSignals, seriesKey } from './series.ts';
 import type { Baseline } from './tables.ts';
 
 /** A route with such a share of errors is left out of the total, which would otherwise rise with the route's traffic. */
-export const isBroken = (before: Counts): boolean => isAbove(before, 0.5);
+export const isBroken = (before: Counts): boolean => before.errors >= TREND_MIN_COUNT && ratioOf(before) > 0.5;
 
 /** A baseline has this series for each pool that served its clients although its health checks failed. */
 export const servingKey = (pool: string): string => `serving ${pool}`;
@@ -39,7 +39,7 @@ export function turnedAwayCounts({ isStream }: AffectedRoute, row: readonly numb
 
 /** Prefers the baseline of an undone attempt if it has more requests, unless errors have begun since the undo. */
 function choose(fresh: Counts, retained = NO_COUNTS): Counts {
-  const hasRisen = fresh.errors >= ERRORS_MIN_COUNT && isAbove(fresh, limitOf(retained));
+  const hasRisen = fresh.errors >= ERRORS_MIN_COUNT && isAbove(fresh, { before: retained });
   return retained.requests > fresh.requests && !hasRisen ? retained : fresh;
 }
 

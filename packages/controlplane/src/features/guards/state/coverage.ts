@@ -6,6 +6,7 @@ import type { GuardSettings } from '@flotilla/shared/schema';
 import * as rule from '@flotilla/shared/harm-rule';
 import { isBroken, turnedAwayCounts, turnedAwayKey, wasDown } from './baseline.ts';
 import type { Harm } from './evidence.ts';
+import { isAbove } from './rule.ts';
 import type { AffectedRoute, Scope } from './scope.ts';
 import { openStallsOf, outcomesOf, type Report, routeCounts, seriesKey } from './series.ts';
 import type { GuardRow } from './tables.ts';
@@ -101,7 +102,7 @@ export class Coverage {
       const before = baseline.get(seriesKey('errors', key)) ?? rule.NO_COUNTS;
       const wasFailing = wasDown(route, baseline) || isBroken(before);
       const past = isBroken(before) ? 'it was already failing' : 'it had no healthy backend';
-      const limit = rule.limitOf(wasFailing ? rule.NO_COUNTS : before);
+      const usual = { before: wasFailing ? rule.NO_COUNTS : before };
       const found = ({ requests, errors }: rule.Counts, what: string, kind: Harm['kind'] = 'errors') => ({
         kind,
         label,
@@ -114,12 +115,12 @@ export class Coverage {
       for (const tally of [later, all]) {
         const { failed, turnedAway } = tally;
         const when = tally === later ? ' after a later change' : '';
-        if (reaches(failed, FAILING_RATIO) || rule.isAbove(failed, limit)) return found(failed, `failed${when}`);
+        if (reaches(failed, FAILING_RATIO) || isAbove(failed, usual)) return found(failed, `failed${when}`);
         if (!mayTurnAway && reaches(turnedAway, TURNED_AWAY_RATIO.now))
           return found(turnedAway, `got a 4xx or a redirect${when}`, '4xx');
       }
       const last = latest.filter(({ atMs }) => atMs >= nowMs - rule.LATEST_MS).reduce(rule.sum, rule.NO_COUNTS);
-      return rule.isAbove(last, limit) ? found(last, `failed in the last ${rule.LATEST_MS / 1_000} s`) : [];
+      return isAbove(last, usual) ? found(last, `failed in the last ${rule.LATEST_MS / 1_000} s`) : [];
     });
   }
 

@@ -1,5 +1,6 @@
 /** Writes the evidence of a verdict. The texts are stored in the replicated state. Pure. */
 import { type HarmKind, STALLED_AFTER_MS } from '@flotilla/shared';
+import type { Finding } from '@flotilla/shared/releases';
 import { EVIDENCE_MAX_COUNT } from './limits.ts';
 import type { StepVerdict } from './commands.ts';
 import type { GuardRow } from './tables.ts';
@@ -12,20 +13,28 @@ export interface Harm {
   readonly text: string;
 }
 
+/** A finding of the rule, with its cause and its description. */
+export interface Objection extends Harm {
+  readonly finding: Finding;
+}
+
 export const verdict = (result: StepVerdict['result'], evidence: readonly string[]): StepVerdict => ({
   result,
   evidence: evidence.slice(0, EVIDENCE_MAX_COUNT).map((text) => text.slice(0, EVIDENCE_MAX_CHARS).toWellFormed()),
 });
 
 /** Lists the series with the most errors first. A total that only repeats one route is left out. */
-export function describeAll(found: readonly { series: Series; harm: Period }[], row: GuardRow): Harm[] {
+export function describeAll<T extends { series: Series; harm: Period }>(
+  found: readonly T[],
+  row: GuardRow,
+): (T & Harm)[] {
   const isTotal = ({ label }: Series): boolean => label === ALL_ROUTES_LABEL;
   return found
     .filter(
       ({ series }) => !isTotal(series) || found.filter((other) => other.series.signal === series.signal).length !== 2,
     )
     .sort((a, b) => b.harm.errors - a.harm.errors)
-    .map(({ series, harm }) => ({ kind: series.signal, text: describe(series, harm, row) }));
+    .map((each) => ({ ...each, kind: each.series.signal, text: describe(each.series, each.harm, row) }));
 }
 
 export function describe(

@@ -1,4 +1,4 @@
-/** The limits of guards. The thresholds of their decision are in `shared/harm-rule.ts`. */
+/** The limits of guards. The thresholds of their decision are in `shared/releases/worse.ts`. */
 
 /** Each active guard keeps two copies of the rows that its change wrote. */
 export const GUARDS_ACTIVE_MAX_COUNT = 200;
@@ -12,9 +12,15 @@ export const ACCEPTED_MAX_COUNT = 50;
 export const BASELINE_MAX_COUNT = 2_000;
 /** A stopped shift keeps the counts of this many failing series. */
 export const FAILURES_MAX_COUNT = 50;
+/** The rule is applied to this many series at a time, the worst ones. */
+export const JUDGED_SERIES_MAX_COUNT = 20;
+/** The responses of the busiest sites of a change are compared by group, unless more routes than this share their requests. */
+export const COMPARED_SITES_MAX_COUNT = 16;
+export const COMPARED_ROUTES_MAX_COUNT = 8;
 
 /** While a guard is watching, nodes collect their counts and the leader fetches them this often. */
 export const POLL_MS = 200;
+export const RESPONSES_POLL_MS = 500;
 export const POLL_TIMEOUT_MS = 2_000;
 /** While requests fail, counts are collected this often, so that a guard knows of errors just before its change. */
 export const FAILURE_COLLECT_MS = 500;

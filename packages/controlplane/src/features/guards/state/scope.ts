@@ -18,6 +18,8 @@ export interface AffectedRoute {
   readonly predecessors: readonly string[];
   /** False if it is affected only through its listener, or by getting the requests of other routes. */
   readonly isDirect: boolean;
+  /** True for a new route whose host had no route of its own, so that its predecessors have served other sites. */
+  readonly isNewSite: boolean;
   /** The pools that get a share of its requests. */
   readonly pools: readonly string[];
   /** Its previous pools if none of them had a healthy backend, and otherwise empty. */
@@ -150,6 +152,7 @@ function addListener(
   const moved = movedRoutes(before, after, level);
   const [overlapsBefore, overlapsRemoved] = [overlapsIn(before, level), overlapsIn(removed, level)];
   const notFound: string[] = [];
+  const hostsBefore = new Set(before.values().map(hostOf));
   const usedBefore = new Set(previousRoutes.flatMap(poolsOf));
   for (const [id, route] of after) {
     const was = before.get(id);
@@ -170,6 +173,7 @@ function addListener(
       isStream: !listener.protocol.startsWith('http') || route.passthrough === true,
       predecessors: (was === undefined ? overlapsBefore(route) : [id, ...inherited]).map(previousKey),
       isDirect,
+      isNewSite: was === undefined && !hostsBefore.has(hostOf(route)),
       pools,
       poolsDown: wasDown ? previousPools : [],
       mayUseKernel: ['kernel', 'auto'].includes(listener.engine ?? 'proxy'),

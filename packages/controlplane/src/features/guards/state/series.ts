@@ -53,12 +53,12 @@ function detailsOf(row: readonly number[]) {
 /** Returns how the requests of a row ended. For streams, `clientErrors` are routine endings such as idle timeouts. */
 export function outcomesOf(
   row: readonly number[],
-): Record<'requests' | 'clientErrors' | 'redirects' | 'shifted' | 'shiftedErrors', number> {
+): Record<'requests' | 'clientErrors' | 'redirects' | 'shifted' | 'shiftedErrors' | 'untested', number> {
   const [requests = 0, , clientErrors = 0] = row;
-  const { redirects, shiftedErrors, rejected } = detailsOf(row);
+  const { redirects, shiftedErrors, rejected, untested } = detailsOf(row);
   // Streams that are still open or reach no backend are counted only as errors.
   const shifted = Math.max(row[SHIFTED_AT] ?? 0, shiftedErrors);
-  return { requests, clientErrors: clientErrors + rejected, redirects, shifted, shiftedErrors };
+  return { requests, clientErrors: clientErrors + rejected, redirects, shifted, shiftedErrors, untested };
 }
 
 /** Returns how many requests of a row may be long polls that their clients have ended. */

@@ -1,5 +1,5 @@
 /** The leader's part of all guards: turns the reports of the nodes into commands. Pure: the time is a parameter. */
-import type { AffectedBackend } from '@flotilla/shared';
+import type { AffectedBackend, ResponseSlice } from '@flotilla/shared';
 import { RISE_MS } from '@flotilla/shared/harm-rule';
 import type { ProbeStates } from '../../../state/probe-states.ts';
 import { isFullMesh } from '../../../state/full-mesh.ts';
@@ -71,7 +71,7 @@ export class GuardSupervisor {
         });
         continue;
       }
-      if (!entry.isFed) watch.compareWith(baseline);
+      if (!entry.isFed) watch.compareWith(state, baseline);
       for (const report of entry.isFed ? reports : this.#reports) watch.add(state, report);
       entry.isFed = true;
       watch.addAffected(state, this.affected, nowMs);
@@ -86,6 +86,17 @@ export class GuardSupervisor {
     }
     for (const stepRevision of ended) this.#watches.delete(stepRevision);
     return proposals;
+  }
+
+  /** Returns the routes whose responses each watch needs, by `stepRevision`. */
+  wantedRoutes(): Map<number, readonly string[]> {
+    const wanted = Array.from(this.#watches, ([step, { watch }]) => [step, watch.comparedRoutes] as const);
+    return new Map(wanted.filter(([, routes]) => routes.length > 0));
+  }
+
+  /** Takes the responses of those routes since the previous call. The first call must have all that the nodes have kept. */
+  addResponses(state: ReadonlyState, stepRevision: number, slices: readonly ResponseSlice[], nowMs: number): void {
+    this.#watches.get(stepRevision)?.watch.addResponses(state, slices, nowMs);
   }
 
   #keep(reports: readonly Report[], nowMs: number): void {

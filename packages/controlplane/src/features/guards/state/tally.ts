@@ -1,6 +1,7 @@
 /** The requests and errors that a watch has counted for one series, in total and over time. Pure. */
 import * as rule from '@flotilla/shared/harm-rule';
 import { FAILURES_MAX_COUNT } from './limits.ts';
+import type { Observed } from './rule.ts';
 import type { Signal } from './series.ts';
 import type { Baseline } from './tables.ts';
 
@@ -11,16 +12,13 @@ const BINS_PER_AGE_COUNT = 32;
 /** The label of the series that sums all routes. */
 export const ALL_ROUTES_LABEL = 'the affected routes';
 
-export interface Series {
+export interface Series extends Observed {
   readonly key: string;
   readonly signal: Signal;
   readonly label: string;
-  readonly before: rule.Counts;
   /** The counts of the earlier runs of a repeated shift, if they were above the limit. */
   readonly earlier: rule.Counts;
   readonly limit: number;
-  /** The part of the counted requests that the change affects. */
-  readonly share: number;
   /** True if the stalled requests may be long polls. They can make a verdict inconclusive, but cause no undo. */
   readonly mayBePolls: boolean;
   total: rule.Counts;
@@ -31,6 +29,15 @@ export interface Series {
 export type Period = rule.Counts & { readonly forMs: number | null };
 
 export const allRunsOf = ({ earlier, total }: Series): Period => ({ ...rule.sum(earlier, total), forMs: null });
+
+/**
+ * Whether the errors of the earlier runs of a shift have continued in this one, and are enough in total. A share that has
+ * fallen by half or more suggests that the pool was repaired between the runs.
+ */
+export const hasRecurred = ({ earlier, total, limit }: Series): boolean =>
+  rule.ratioOf(earlier) > limit &&
+  rule.ratioOf(total) > Math.max(limit, rule.ratioOf(earlier) / 2) &&
+  earlier.errors + total.errors >= rule.ERRORS_MIN_COUNT;
 
 /** Adds the counts of one report. If bins must be merged, older ones become wider than recent ones. */
 export function append(series: Series, bin: rule.Bin): void {

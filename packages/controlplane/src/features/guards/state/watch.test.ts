@@ -30,7 +30,7 @@ describe('errors', () => {
     cluster.run(2_800, { routes: { x: BAD, y: GOOD } });
     expect(cluster.routes).toEqual(['x=a', 'y=b']);
     expect(cluster.guard(revision).evidence).toEqual([
-      'route x of listener web: 120 of 120 requests failed in 2 s (100 %; 0 % of 500 before; limit 1.6 %)',
+      'route x of listener web: 120 of 120 requests failed in 2 s (100 %; 0 % of 500 before; limit 2 %)',
     ]);
   });
 

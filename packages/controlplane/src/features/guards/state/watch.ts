@@ -1,19 +1,24 @@
 /** Watches one change, or one step of a shift: collects its traffic and judges it. Pure: reports and time are parameters. */
-import { type HarmKind, LEVEL_OF } from '@flotilla/shared';
+import { type HarmKind, LEVEL_OF, type ResponseSlice } from '@flotilla/shared';
 import * as rule from '@flotilla/shared/harm-rule';
+import { DOUBT_MAX_MS } from '@flotilla/shared/releases';
 import type { ProbedApp } from '../../../state/probe-states.ts';
 import { clusterLevel } from '../../../state/feature-level.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
 import { readHistory } from '../../configuration/state/index.ts';
 import { EVIDENCE_MAX_COUNT } from './limits.ts';
+import { attemptsBefore } from './attempts.ts';
 import { poolCondition } from './availability.ts';
 import { isBroken, servingKey, wasDown } from './baseline.ts';
 import type { StepVerdict } from './commands.ts';
 import { Coverage } from './coverage.ts';
-import { describe, describeAll, type Harm, verdict } from './evidence.ts';
+import { describe, describeAll, type Harm, type Objection, verdict } from './evidence.ts';
 import { netChange } from './later-changes.ts';
+import { doubtsAmong, isRising, objectionsTo, withStrength } from './objections.ts';
 import { type BindErrors, Outages } from './outages.ts';
 import { type ProbeEvidence, probeEvidence } from './probe-evidence.ts';
+import { ResponseWatch } from './response-watch.ts';
+import { isAbove, limitOf } from './rule.ts';
 import { type AffectedRoute, type Scope, scopeOf } from './scope.ts';
 import {
   ALL_ROUTES,
@@ -29,7 +34,7 @@ import {
 } from './series.ts';
 import { type AffectedByNode, suspectsOf } from './suspects.ts';
 import type { Baseline, ChangeRow, GuardRow } from './tables.ts';
-import { ALL_ROUTES_LABEL, allRunsOf, append, failuresOf, type Series } from './tally.ts';
+import { ALL_ROUTES_LABEL, allRunsOf, append, failuresOf, hasRecurred, type Series } from './tally.ts';
 
 /** What the rule of `flotilla deploy` says about the two pools of a shift. */
 export interface PoolComparison {
@@ -58,6 +63,9 @@ export class Watch {
   /** What later changes have affected, by the revision up to which they count. */
   #later = { revision: 0, scopes: new Map<number, Scope | null>() };
   #before: ReadonlyMap<string, rule.Counts> = new Map();
+  #responses: ResponseWatch | null = null;
+  /** What the rule has found in the latest round, in the series and in the responses. */
+  #objections: readonly Objection[] = [];
 
   constructor(state: ReadonlyState, row: GuardRow, nowMs: number) {
     this.row = row;
@@ -74,8 +82,13 @@ export class Watch {
   }
 
   /** Sets the traffic from before the change, which determines the limits. Call it before `add` and `judge`. */
-  compareWith(baseline: Baseline): void {
+  compareWith(state: ReadonlyState, baseline: Baseline): void {
     this.#before = new Map(baseline.map(({ series, ...counts }) => [series, counts]));
+    const attempts = attemptsBefore(state, this.row);
+    this.#responses = new ResponseWatch(this.scope, this.row, {
+      baseline: this.#before,
+      isComparable: (revision) => !attempts.some(({ from, until }) => revision >= from && revision < until),
+    });
     // The failures of earlier runs must outlast a run in which their route has no requests.
     const failed = new Set(this.row.shift?.failures?.map(({ series }) => series));
     for (const signal of failed.size === 0 ? [] : routeSignals(this.row.settings))
@@ -85,6 +98,7 @@ export class Watch {
 
   add(state: ReadonlyState, report: Report): void {
     const { stepRevision, settings } = this.row;
+    this.#responses?.addReport(report);
     if (report.revision < stepRevision) return;
     // A new leader gets the reports from before its election.
     this.startMs = Math.min(this.startMs, report.atMs);
@@ -92,7 +106,7 @@ export class Watch {
     this.#coverage.add(report, later);
     const record = (series: Series, counts: rule.Counts, isShared: boolean): boolean => {
       // Errors that begin after a later change of the same route are attributed to that change.
-      const isIgnored = isShared && !rule.isAbove(series.total, series.limit);
+      const isIgnored = isShared && !isAbove(series.total, series);
       if (!isIgnored) append(series, { ...counts, atMs: report.atMs });
       return !isIgnored;
     };
@@ -114,6 +128,15 @@ export class Watch {
       if (this.#before.has(seriesKey(signal, name)))
         record(this.#seriesOf(signal, name, `listener ${name}`), counts, isShared);
     }
+  }
+
+  /** The routes whose responses `addResponses` needs. */
+  get comparedRoutes(): readonly string[] {
+    return this.#responses?.routeKeys ?? [];
+  }
+
+  addResponses(state: ReadonlyState, slices: readonly ResponseSlice[], nowMs: number): void {
+    this.#responses?.add(slices, this.#laterScope(state, state.meta.revision), { startMs: this.startMs, nowMs });
   }
 
   addAffected(state: ReadonlyState, affected: AffectedByNode, nowMs: number): void {
@@ -142,7 +165,6 @@ export class Watch {
 
   /** Returns null while there is no verdict. `overdueMs` is negative until the time of the guard is over. */
   judge(state: ReadonlyState, bindErrors: BindErrors, nowMs: number, overdueMs: number): StepVerdict | null {
-    const observe = ({ bins, limit, share }: Series) => ({ bins, limit, share, startMs: this.startMs, nowMs });
     // Without a baseline, errors of a route that was not itself changed may well be old. They count only in the total.
     const judged = [...this.#series].flatMap(([key, series]) => {
       const isIndirect = this.scope.routes.get(key.slice(key.indexOf(' ') + 1))?.isDirect === false;
@@ -153,19 +175,21 @@ export class Watch {
     const suspects = judged.filter(
       ({ signal, mayBePolls }) => !mayBePolls && !(signal === 'stalled' && isOldPoolBehind),
     );
-    const harmed = suspects.flatMap((series) => {
-      const { earlier, total, limit } = series;
-      if (overdueMs >= 0 && rule.hasRecurred(earlier, total, limit)) return { series, harm: allRunsOf(series) };
-      const harm = total.errors < rule.ERRORS_MIN_COUNT ? null : rule.findHarm(observe(series));
-      return harm === null ? [] : { series, harm };
-    });
+    this.#objections = [...objectionsTo(suspects, this.row, nowMs), ...(this.#responses?.objections ?? [])];
+    const recurred = suspects
+      .filter((series) => overdueMs >= 0 && hasRecurred(series))
+      .map((series) => ({ series, harm: allRunsOf(series) }));
+    const harmed = [
+      ...withStrength(this.#objections, 'certain', ...(overdueMs >= DOUBT_MAX_MS ? (['likely'] as const) : [])),
+      ...describeAll(recurred, this.row),
+    ];
     const avoided = this.#avoidances.current.filter(({ isHarm }) => isHarm).map(findingOf);
     const later = this.#laterScope(state, state.meta.revision);
     const outages = this.#outages.check({ state, bindErrors, baseline: this.#before, later }, nowMs);
     const { objections } = this.comparison;
     const certain = objections.filter(({ strength }) => strength === 'certain');
     const probes = probeEvidence(this, this.probedApps, (revision) => this.#laterScope(state, revision));
-    const findings = [...outages, ...describeAll(harmed, this.row), ...avoided, ...certain, ...probes.harm];
+    const findings = [...outages, ...harmed, ...avoided, ...certain, ...probes.harm];
     if (findings[0] !== undefined)
       return verdict(
         findings[0].kind,
@@ -177,8 +201,9 @@ export class Watch {
     );
     const isPending = this.#outages.current.length + this.#avoidances.current.length + objections.length > 0;
     const isUnsettled =
-      silent.length > 0 || isPending || probes.isPending || judged.some((series) => rule.isRising(observe(series)));
+      silent.length > 0 || isPending || probes.isPending || judged.some((series) => isRising(series, nowMs));
     if (isUnsettled && overdueMs < rule.RISE_MS) return null;
+    if (doubtsAmong(this.#objections).length > 0 && overdueMs < DOUBT_MAX_MS) return null;
     const likely = objections.filter(({ strength }) => strength === 'likely');
     if (likely[0] !== undefined && poolCondition(state, this.row.shift?.from ?? '') === 'up')
       return verdict(
@@ -216,7 +241,13 @@ export class Watch {
     if (reasons.length === 0) {
       const all = this.#seriesOf('errors', ALL_ROUTES, ALL_ROUTES_LABEL);
       const summary = describe(all, { ...total, forMs: nowMs - this.startMs }, this.row);
-      return verdict('healthy', [...(total.requests > 0 ? [summary] : []), ...probes.notes, ...this.comparison.notes]);
+      const unproven = this.#objections.map(({ text }) => `unproven: ${text}`);
+      return verdict('healthy', [
+        ...(total.requests > 0 ? [summary] : []),
+        ...unproven,
+        ...probes.notes,
+        ...this.comparison.notes,
+      ]);
     }
     const shown = reasons.slice(0, EVIDENCE_MAX_COUNT - 1);
     const more = reasons.length > shown.length ? `and ${reasons.length - shown.length} more; ` : '';
@@ -248,9 +279,10 @@ export class Watch {
   /** Describes the failures that make a verdict inconclusive, but are not clear enough for an undo. */
   #failing(state: ReadonlyState, judged: readonly Series[], nowMs: number): Harm[] {
     const risen = judged
-      .filter(({ total, limit }) => {
+      .filter((series) => {
+        const { total, limit } = series;
         const isAllFailing = total.errors > 0 && total.errors >= total.requests && limit < 1;
-        return isAllFailing || (total.errors >= rule.ERRORS_MIN_COUNT && rule.isAbove(total, limit));
+        return isAllFailing || (total.errors >= rule.ERRORS_MIN_COUNT && isAbove(total, series));
       })
       .map((series) => ({ series, harm: { ...series.total, forMs: nowMs - this.startMs } }));
     // A run without requests must not let a failing pool advance to a larger share.
@@ -270,6 +302,7 @@ export class Watch {
         kind,
         text: this.#isNewPoolToBlame(state, kind) ? text : `${text}, which is not clear enough for an undo`,
       })),
+      ...doubtsAmong(this.#responses?.objections ?? []),
       ...this.#coverage.failing(this.#before, nowMs).filter(({ label }) => !described.has(label)),
     ];
   }
@@ -277,16 +310,15 @@ export class Watch {
   #seriesOf(signal: Signal, subject: string, label: string): Series {
     return this.#series.getOrInsertComputed(seriesKey(signal, subject), (key) => {
       const before = this.#before.get(key) ?? rule.NO_COUNTS;
-      const floor = signal === '4xx' ? (this.row.settings.max4xxPercent ?? 0) / 100 : 0;
-      const share = signal === 'errors' && this.#isByPool ? 1 : this.#share;
+      const floor = signal === '4xx' ? (this.row.settings.max4xxPercent ?? 0) / 100 : undefined;
       return {
         key,
         signal,
         label,
         before,
         earlier: this.row.shift?.failures?.find(({ series }) => series === key) ?? rule.NO_COUNTS,
-        limit: Math.max(floor, rule.limitOf(before, share)),
-        share,
+        floor,
+        limit: limitOf({ before, floor }),
         mayBePolls: signal === 'stalled' && this.#mayPoll(subject),
         total: rule.NO_COUNTS,
         bins: [],

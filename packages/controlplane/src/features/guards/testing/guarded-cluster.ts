@@ -1,5 +1,5 @@
 /** A state machine and the leader's supervisor, with generated traffic instead of proxy threads. */
-import { type AffectedBackend, type Config, routeId } from '@flotilla/shared';
+import { type AffectedBackend, type Config, type ResponseRow, type ResponseSlice, routeId } from '@flotilla/shared';
 import { routeSpec } from '@flotilla/shared/schema';
 import { TestLog } from '../../../state-machine/testing/log.ts';
 import { readConfig } from '../../configuration/state/index.ts';
@@ -12,6 +12,8 @@ import type { PoolComparison } from '../state/watch.ts';
 /** What happens in one interval. Routes are given by their hosts, with `*` for one without. */
 export interface Load {
   readonly routes?: Readonly<Record<string, readonly number[]>>;
+  /** The responses of pools, by host. */
+  readonly responses?: Readonly<Record<string, readonly ResponseRow[]>>;
   readonly listener?: readonly number[];
   /** The number of nodes that have this load each. */
   readonly nodesCount?: number;
@@ -47,6 +49,9 @@ export class GuardedCluster {
   /** What the nodes keep for a new leader. */
   #kept: Report[] = [];
   #unread: Report[] = [];
+  #slices: (Omit<ResponseSlice, 'ageMs'> & { readonly atMs: number })[] = [];
+  /** How many of them each watch has read. */
+  readonly #readCounts = new Map<number, number>();
   #rounds = 0;
   readonly #configs = new Map<number, Config>();
 
@@ -79,7 +84,8 @@ export class GuardedCluster {
   /** If `isRestart` is set, the nodes have lost their reports too. */
   changeLeader({ isRestart = false } = {}): void {
     this.#supervisor = new GuardSupervisor();
-    if (isRestart) this.#kept = [];
+    if (isRestart) [this.#kept, this.#slices] = [[], []];
+    this.#readCounts.clear();
     this.#unread = [...this.#kept];
   }
 
@@ -93,12 +99,7 @@ export class GuardedCluster {
       this.#supervisor.affected.set('n1', affected);
       this.#supervisor.comparisons.clear();
       for (const [key, found] of Object.entries(comparisons)) this.#supervisor.comparisons.set(Number(key), found);
-      const rows = this.config.listeners.flatMap(({ name, routes: all }) =>
-        all.flatMap((route) => {
-          const row = routes[route.match.host ?? '*'];
-          return row === undefined ? [] : [[`${name}/${routeId(routeSpec(route))}`, row] as const];
-        }),
-      );
+      const rows = this.#byRouteKey(routes);
       const { revision } = log.state.meta;
       const report = {
         atMs: log.nowMs,
@@ -106,6 +107,7 @@ export class GuardedCluster {
         routes: Object.fromEntries(rows),
         listeners: listener ? { web: listener } : {},
       };
+      this.#addResponses(now);
       const ofNodes = Array.from({ length: nodesCount }, () => report);
       this.#kept.push(...ofNodes);
       const reports = [...this.#unread.splice(0), ...ofNodes];
@@ -113,6 +115,27 @@ export class GuardedCluster {
         if (proposal.type === 'guard.verdict') this.verdicts.push(proposal);
         log.run(proposal);
       }
+    }
+  }
+
+  #byRouteKey<T>(byHost: Readonly<Record<string, T>>): (readonly [string, T])[] {
+    return this.config.listeners.flatMap(({ name, routes }) =>
+      routes.flatMap((route) => {
+        const value = byHost[route.match.host ?? '*'];
+        return value === undefined ? [] : [[`${name}/${routeId(routeSpec(route))}`, value] as const];
+      }),
+    );
+  }
+
+  #addResponses({ responses = {} }: Load): void {
+    const { state, nowMs } = this.log;
+    for (const [route, rows] of this.#byRouteKey(responses))
+      this.#slices.push({ atMs: nowMs, revision: state.meta.revision, route, pool: '', backend: '', rows: [...rows] });
+    for (const step of this.#supervisor.wantedRoutes().keys()) {
+      const unread = this.#slices.slice(this.#readCounts.get(step));
+      this.#readCounts.set(step, this.#slices.length);
+      const slices = unread.map(({ atMs, ...slice }) => ({ ...slice, ageMs: nowMs - atMs }));
+      this.#supervisor.addResponses(state, step, slices, nowMs);
     }
   }
 }
