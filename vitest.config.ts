@@ -59,6 +59,9 @@ const SLOW_FILES = [
   'test/integration/{kubernetes,kubernetes-address}.test.ts',
   // Interrupted maintenance
   'test/integration/maintenance.test.ts',
+  // Dead machines, and the sessions of real applications
+  'packages/dataplane/src/wire/dead-backend.integration.test.ts',
+  'test/interop/sticky-sessions.test.ts',
   // BGP, the charts of the dashboard, imports and the example alerts
   'test/integration/{anycast,charts}.test.ts',
   'test/interop/{import,outages}.test.ts',

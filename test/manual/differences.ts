@@ -16,4 +16,10 @@ export const DIFFERENCES: readonly Difference[] = [
     instead: { output: '…n4: left…n4: drain within 20000 ms: leaving the cluster…is there: raft 127.0.0.1:7504…' },
     because: 'A stopping node cut open requests after 4 s, unless its installation had set a longer time.',
   },
+  {
+    page: 'docs/sticky-sessions.md',
+    step: "grep -i '^set-cookie'",
+    instead: { output: 'Set-Cookie: FLOTILLA=…; Path=/; Max-Age=3600; HttpOnly\nSet-Cookie: FLOTILLA_cart=…' },
+    because: 'Browsers withheld the cookie from the POST of a single sign-on, and a second pool overwrote it.',
+  },
 ];

@@ -126,6 +126,8 @@ function fieldTable(object: Schema, fields: readonly Field[]): string {
 const CHANGED_DEFAULTS: Readonly<Record<string, Schema>> = {
   'pools[].health.expectStatus': { default: undefined },
   'pools[].upstream.maxConnectionsScope': { default: 'cluster' },
+  'pools[].affinity.ttlMs': { default: undefined },
+  'pools[].affinity.cookie.sameSite': { default: 'auto' },
   'pools[].discover.removeAfterMs': { default: null },
 };
 

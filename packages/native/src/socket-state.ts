@@ -7,7 +7,16 @@ const [SO_BUF_LOCK, SOCK_RCVBUF_LOCK, TCP_NOTSENT_LOWAT] = [72, 2, 25];
 const RESTRAINED_UNSENT_BYTES = 16_384;
 const [SO_DOMAIN, AF_UNIX] = [39, 1];
 /** Offsets in the kernel's `struct tcp_info`, which are the same on all 64-bit architectures. */
-const INFO = { state: 0, unacked: 24, bytesAcked: 120, notSentBytes: 144, end: 148 } as const;
+const INFO = {
+  state: 0,
+  retransmits: 2,
+  probes: 3,
+  unacked: 24,
+  lastAckReceived: 56,
+  bytesAcked: 120,
+  notSentBytes: 144,
+  end: 148,
+} as const;
 /** Offsets in the result of SO_MEMINFO, see sock_diag(7). */
 const MEMORY = { receiveBuffer: 4, drops: 32, end: 36 } as const;
 
@@ -48,6 +57,16 @@ export function isDisconnected(fd: number): boolean {
 export function isSending(fd: number): boolean {
   if (!readInfo(fd) || value[INFO.state] === TCP_CLOSE) return false;
   return value.readUInt32LE(INFO.unacked) > 0 || value.readUInt32LE(INFO.notSentBytes) > 0;
+}
+
+/**
+ * The time since the peer's last acknowledgment, if it has ignored several retransmissions or probes since. Otherwise 0.
+ * A peer that merely does not read still acknowledges the probes of its window.
+ */
+export function unacknowledgedMs(fd: number): number {
+  if (!readInfo(fd)) return 0;
+  const ignoredCount = value.readUInt8(INFO.retransmits) + value.readUInt8(INFO.probes);
+  return ignoredCount > 1 ? value.readUInt32LE(INFO.lastAckReceived) : 0;
 }
 
 /** The bytes that the kernel has accepted and not yet transmitted, or 0 if that is unknown. */

@@ -153,7 +153,7 @@ export const FEATURE_LEVELS = [
       tlsFromSecret: 'A node with `tlsFromSecret` refuses connections without TLS.',
       publicRoutes: 'Routes and apps have `public`, without which a write that opens a protected path is refused.',
       provenRoles: 'A backend that returns to service gets no traffic unless it has passed the check of its role.',
-      poolDefaults: 'The default health check, the scope of a limit and the removal of private addresses change.',
+      poolDefaults: 'The default health check, affinity cookie, scope of a limit and removal of addresses change.',
       servedPaths: 'A deployment records hashes of the paths that its previous release served.',
       freeWording: 'The digest ignores the messages, summaries and reasons that the state machine words.',
       ownerVersions:

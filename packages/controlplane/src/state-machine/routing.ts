@@ -6,6 +6,7 @@ import {
   type AffinitySpec,
   type BackendDelta,
   type BackendSpec,
+  checksForMaster,
   failsOpen,
   type HashSource,
   isSocketAddress,
@@ -31,7 +32,7 @@ import {
   servedNames,
   virtualAddressesOf,
 } from '../features/configuration/state/index.ts';
-import { servedVerdict, shedsSessions, type VerdictRow } from '../features/health/state/index.ts';
+import { refusesChecks, servedVerdict, shedsSessions, type VerdictRow } from '../features/health/state/index.ts';
 import { callHooks } from '../state/feature.ts';
 import { isSettingOn } from '../state/feature-level.ts';
 import type { Changes } from '../state/result.ts';
@@ -92,7 +93,20 @@ export function backendDelta(state: ReadonlyState, pool: string, id: string): Ba
     state: admin,
     verdict: servedVerdict(verdict, state.pools.get(pool)?.health, isSocketAddress(row.config.address)),
     upSinceMs: upSinceMs(row, verdict),
+    ...lastDown(state, row, verdict),
   };
+}
+
+/** Sticky sessions need to know whether their backend has failed alone, and whether it may only be restarting. */
+function lastDown(state: ReadonlyState, row: BackendRow, verdict: VerdictRow): Pick<BackendSpec, 'lastDown'> {
+  const pool = state.pools.get(row.pool);
+  const isDown = verdict.verdict === 'down';
+  const sinceMs = isDown ? verdict.sinceMs : verdict.lastDownMs;
+  if (!pool?.affinity || sinceMs === 0) return {};
+  const isRefusing = isDown && refusesChecks(state, backendKey(row.pool, row.config.id));
+  // A database may restart in another role, which only its check can show.
+  const needsCheck = pool.closeWhenDown === true || pool.health.role !== undefined || checksForMaster(pool.health);
+  return { lastDown: { sinceMs, mayBeRestarting: isRefusing && !needsCheck } };
 }
 
 /** The time since which the backend has been both healthy and enabled with a nonzero weight. */
@@ -116,7 +130,7 @@ function poolSpec(state: ReadonlyState, row: PoolRow, identities: IdentityHeader
     upstream: { ...pool.upstream, tls: namedTls(state, row, discover) ?? pool.upstream.tls },
     failOpen: failsOpen(pool),
     hash: hashSource(pool.hash.on),
-    affinity: affinitySpec(pool.affinity),
+    affinity: affinitySpec(pool),
     backends: backendIds(state, row).flatMap((id) => backendSpec(state, row.name, id) ?? []),
   };
 }
@@ -146,11 +160,12 @@ function hashSource(on: string): HashSource {
   }
 }
 
-function affinitySpec(affinity: PoolConfig['affinity']): AffinitySpec | null {
+function affinitySpec({ name: pool, affinity }: Pick<PoolConfig, 'name' | 'affinity'>): AffinitySpec | null {
   if (affinity === null) return null;
   const { type, ttlMs, strict, cookie, scopes } = affinity;
   const name = type === 'source-ip' ? '' : affinity.name === '' ? AFFINITY_COOKIE : affinity.name;
-  return { type, name, ttlMs, strict, cookie, ...(scopes && { scopes }) };
+  const own = type === 'cookie' && affinity.name === '' && { ownName: `${AFFINITY_COOKIE}_${scopes?.[0] ?? pool}` };
+  return { type, name, ttlMs, strict, cookie, ...(scopes && { scopes }), ...own };
 }
 
 function backendSpec(state: ReadonlyState, pool: string, id: string): BackendSpec | undefined {
@@ -170,6 +185,7 @@ function backendSpec(state: ReadonlyState, pool: string, id: string): BackendSpe
     verdict: servedVerdict(verdict, state.pools.get(pool)?.health, isSocketAddress(row.config.address)),
     ...(shedsSessions(state, key) && { shedsSessions: true }),
     upSinceMs: upSinceMs(row, verdict),
+    ...lastDown(state, row, verdict),
     priority,
     tags,
     slot: row.slot,

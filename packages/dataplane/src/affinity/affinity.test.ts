@@ -95,6 +95,24 @@ describe('cookie', () => {
     expect(setCookie.slice(setCookie.indexOf('; ') + 2)).toBe(attributes);
   });
 
+  test.each([
+    ['auto', true, 'Path=/; HttpOnly; SameSite=None; Secure'],
+    ['auto', false, 'Path=/; HttpOnly'],
+    ['unset', true, 'Path=/; HttpOnly; Secure'],
+  ] as const)('sets a cookie that never expires with sameSite %s; over TLS: %s', (sameSite, isSecure, attributes) => {
+    const fixture = new Fixture({ ttlMs: 0, cookie: { ...affinitySpec().cookie, sameSite } });
+    const { id, setCookie } = fixture.choose({ isSecure });
+    expect(setCookie.slice(setCookie.indexOf('; ') + 2)).toBe(attributes);
+    fixture.logNowMs += 365 * 24 * HOUR_MS;
+    expect(fixture.choose({ cookie: cookieFrom(setCookie) })).toEqual({ id, setCookie: '' });
+  });
+
+  test('replaces a cookie with an expiry by one without, and keeps its backend', () => {
+    const expiring = new Fixture({}, ['b3']).choose();
+    const { id, setCookie } = new Fixture({ ttlMs: 0 }).choose({ cookie: cookieFrom(expiring.setCookie) });
+    expect([id, setCookie]).toEqual(['b3', expect.stringMatching(/^LB=b3\.[^;]+; Path=\/; HttpOnly/)]);
+  });
+
   test('renews the cookie after half its TTL and ignores an expired one', () => {
     const fixture = new Fixture({});
     const first = fixture.choose();

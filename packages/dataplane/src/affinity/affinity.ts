@@ -1,10 +1,7 @@
 /**
  * Sticky sessions: looks up the backend that a session is pinned to, or chooses one and pins the session to it.
  *
- * A session stays on its backend while that backend can serve it, even during a drain. The pin is dropped if the
- * backend is down, in maintenance or removed. If only this node cannot reach the backend, the request goes to another
- * backend and the pin is kept, unless the node has no quorum. The other backend comes from a hash of the session, so it
- * is the same for every request and on every node.
+ * `placement.ts` decides what happens if the backend of a session is not available.
  */
 import { type AffinitySpec, learnsSessions, splitSessionTag } from '@flotilla/shared';
 import type { Field } from '../message/field.ts';
@@ -17,10 +14,12 @@ import {
   displacementKey,
   encodeCookie,
   firstExpiryMs,
+  lifetimeMs,
   renewed,
 } from './cookie.ts';
 import { hintCookie, hintedBackend, mapValues, taggedBackend, taggedKey } from './pin-hint.ts';
-import { MemoryPinTable, type PinTable } from './pin-table.ts';
+import { MemoryPinTable, type Pin, type PinTable } from './pin-table.ts';
+import { type Placement, placeSession, type Wait } from './placement.ts';
 import { sessionKey } from './session-key.ts';
 import { positionOf, shareAt } from './split.ts';
 
@@ -33,6 +32,14 @@ export interface SessionChoice {
   readonly backend: Backend | null;
   /** The Set-Cookie value to add if this backend responds. Empty if there is none. */
   readonly setCookie: string;
+  /** True if the request must wait for `backend`, and then choose again. */
+  readonly mustWait?: boolean;
+  /** True if `backend` is the one that an existing session belongs to. */
+  readonly isHome?: boolean;
+  /** True if the session moves to `backend`. The move counts only if that serves the request: see {@link Affinity.confirm}. */
+  readonly isMove?: boolean;
+  /** The pin that such a move stores. */
+  readonly pin?: Pin;
 }
 
 export interface SessionClock {
@@ -48,6 +55,7 @@ export interface SessionRequest {
   readonly affinityKey: string;
   /** True if the pool is one of several in a split. */
   readonly isSplit?: boolean;
+  readonly wait?: Wait;
 }
 
 /** What identifies a session. */
@@ -82,7 +90,7 @@ export class Affinity {
     const isLearning = learnsSessions(affinity);
     if (isLearning) {
       const learned = this.#learnedPin(pool, affinity, request);
-      if (learned !== null) return { backend: this.#byPin(pool, affinity, learned, pick), setCookie: '' };
+      if (learned !== null) return this.#byPin(pool, affinity, learned, request);
     }
     const key = sessionKey(affinity, pick);
     // There is no session until the application has issued a key.
@@ -92,7 +100,12 @@ export class Affinity {
     if (affinity.type === 'header-learn' || (isLearning && request.isSplit === true))
       return { backend: pool.pickByKey(key, pick), setCookie: '' };
     const backendId = isLearning ? null : this.#pins.get(pool.spec.name, key, this.#clock.logNowMs());
-    return { backend: this.#byPin(pool, affinity, { key, backendId }, pick), setCookie: '' };
+    return this.#byPin(pool, affinity, { key, backendId }, request);
+  }
+
+  /** Completes the move of a pinned session. Until its new backend has served it, that may have failed as well. */
+  confirm({ pin }: SessionChoice): void {
+    if (pin !== undefined) this.#pins.set(pin, this.#clock.logNowMs());
   }
 
   /**
@@ -102,7 +115,9 @@ export class Affinity {
   narrowSplit(shares: readonly PoolShare[], client: Client): readonly PoolShare[] {
     let isDisplaced = false;
     let displacedKey: string | null = null;
-    for (const share of shares) {
+    // A client that has changed pools has a cookie of each, and the shared one names the latest.
+    const latest = shares.find(({ pool }) => this.#hasSharedCookie(pool, client));
+    for (const share of latest === undefined ? shares : [latest]) {
       const { pool } = share;
       const { affinity } = pool.spec;
       if (affinity === null || (affinity.type !== 'cookie' && !learnsSessions(affinity))) continue;
@@ -113,7 +128,7 @@ export class Affinity {
         return [share];
       isDisplaced = true;
       const content = affinity.type === 'cookie' ? this.#liveCookie(pool, affinity, client) : null;
-      if (content !== null) displacedKey ??= displacementKey(content, affinity.ttlMs);
+      if (content !== null) displacedKey ??= displacementKey(content, lifetimeMs(affinity));
     }
     const serving = isDisplaced ? shares.filter(({ pool }) => pool.hasEligibleBackend()) : shares;
     const candidates = serving.length > 0 ? serving : shares;
@@ -158,9 +173,20 @@ export class Affinity {
     return key === null ? null : { key, backendId };
   }
 
+  #hasSharedCookie(pool: Pool, client: Client): boolean {
+    const { affinity } = pool.spec;
+    return affinity?.ownName !== undefined && this.#cookieNamed(affinity.name, pool, affinity, client) !== null;
+  }
+
+  #liveCookie(pool: Pool, affinity: AffinitySpec, client: Client): CookieContent | null {
+    const { name, ownName } = affinity;
+    return this.#cookieNamed(name, pool, affinity, client) ?? this.#cookieNamed(ownName, pool, affinity, client);
+  }
+
   /** Returns an unexpired cookie of this pool, preferably one whose backend can serve it. */
-  #liveCookie(pool: Pool, { name, scopes }: AffinitySpec, { pick, affinityKey }: Client): CookieContent | null {
-    if (affinityKey === '') return null;
+  #cookieNamed(name: string | undefined, pool: Pool, { scopes }: AffinitySpec, client: Client): CookieContent | null {
+    const { pick, affinityKey } = client;
+    if (affinityKey === '' || name === undefined) return null;
     const scope = { key: affinityKey, pool: pool.spec.name };
     let found: CookieContent | null = null;
     findCookieKey(pick.header('cookie'), name, (value) => {
@@ -219,38 +245,40 @@ export class Affinity {
     if (affinityKey === '') return { backend: pool.pick(pick), setCookie: '' };
     const scope = { key: affinityKey, pool: affinity.scopes?.[0] ?? pool.spec.name };
     const logNowMs = this.#clock.logNowMs();
-    const content = this.#liveCookie(pool, affinity, request);
-    const pinned = content === null ? null : pool.backend(content.backendId);
-    const { strict, ttlMs } = affinity;
-    const another = (): Backend | null =>
-      content === null ? pool.pick(pick) : pool.pickByKey(displacementKey(content, ttlMs), pick);
-    const { backend, keepsPin } = this.#resolvePin(pool, pinned, { strict, pick, another });
+    const ttlMs = lifetimeMs(affinity);
+    const named = this.#cookieNamed(affinity.name, pool, affinity, request);
+    const content = named ?? this.#cookieNamed(affinity.ownName, pool, affinity, request);
+    const home = content === null ? null : pool.backend(content.backendId);
+    const { backend, action }: Placement =
+      content === null
+        ? { backend: pool.pick(pick), action: 'move' }
+        : this.#place(pool, home, request, () => displacementKey(content, ttlMs));
+    if (backend === null || action === 'wait') return { backend, setCookie: '', mustWait: action === 'wait' };
     // A node without a quorum may not know a backend that was added since, and must not move that backend's sessions.
-    const mayBeNew = pinned === null && this.#pins.hasQuorum === false;
-    const kept = keepsPin || mayBeNew ? content : null;
-    if (backend === null || (kept !== null && kept.expiresMs - logNowMs > ttlMs * RENEW_RATIO))
-      return { backend, setCookie: '' };
+    const mayBeNew = home === null && this.#pins.hasQuorum === false;
+    const kept = action === 'stay' || mayBeNew ? content : null;
+    if (kept !== null && kept === named && kept.expiresMs - logNowMs > ttlMs * RENEW_RATIO)
+      return { backend, setCookie: '', isHome: backend === home };
     const next =
       kept === null
         ? { backendId: backend.id, expiresMs: firstExpiryMs(this.#issuedCount++, ttlMs, logNowMs) }
         : renewed(kept, ttlMs, logNowMs);
-    const fresh = encodeCookie(scope, next);
-    return { backend, setCookie: `${affinity.name}=${fresh}; ${cookieAttributes(affinity, isSecure)}` };
+    const setCookie = `${affinity.name}=${encodeCookie(scope, next)}; ${cookieAttributes(affinity, isSecure)}`;
+    return { backend, setCookie, isHome: backend === home, isMove: home !== null && kept === null };
   }
 
   /** The session must come from the latest lookup in the pin table, to which `unconfirmed` refers. */
-  #byPin(pool: Pool, affinity: AffinitySpec, { key, backendId: id }: Session, pick: PickContext): Backend | null {
+  #byPin(pool: Pool, { ttlMs }: AffinitySpec, { key, backendId: id }: Session, request: SessionRequest): SessionChoice {
+    const { pick } = request;
     const { unconfirmed } = this.#pins;
     const pinned = id === null ? null : pool.backend(id);
-    const { strict, ttlMs } = affinity;
-    const another = (): Backend | null => pool.pickByKey(key, pick);
-    const { backend, keepsPin } = this.#resolvePin(pool, pinned, { strict, pick, another });
-    if (backend === null) return null;
-    const home = keepsPin && pinned !== null ? pinned : backend;
+    const { backend, action } = this.#place(pool, pinned, request, () => key);
+    if (backend === null || action === 'wait') return { backend, setCookie: '', mustWait: action === 'wait' };
+    const home = action === 'stay' && pinned !== null ? pinned : backend;
     const replaces = pinned !== null && home !== pinned;
     // A pin is optional if every node would choose the same backend without it. A pin that is or was committed is
     // always needed.
-    const isFirst = (id === null && pick.tried.length === 0) || (unconfirmed && another() === home);
+    const isFirst = (id === null && pick.tried.length === 0) || (unconfirmed && pool.pickByKey(key, pick) === home);
     const pin = {
       pool: pool.spec.name,
       key,
@@ -258,29 +286,25 @@ export class Affinity {
       ttlMs,
       isNeeded: replaces || !isFirst,
       replaces,
-      isMoved: replaces,
+      isMoved: replaces && action === 'move',
     };
+    // Work that cannot wait also gets no response that could confirm the move.
+    if (replaces && request.wait !== undefined) return { backend, setCookie: '', isMove: true, pin };
     this.#pins.set(pin, this.#clock.logNowMs());
-    return backend;
+    return { backend, setCookie: '', isHome: backend === pinned };
   }
 
-  /** Chooses the backend for one request. `keepsPin` is true if the pin stays, even if another backend is used. */
-  #resolvePin(
-    pool: Pool,
-    pinned: Backend | null,
-    session: { readonly strict: boolean; readonly pick: PickContext; readonly another: () => Backend | null },
-  ): { backend: Backend | null; keepsPin: boolean } {
-    const { strict, pick, another } = session;
-    if (pinned === null) return { backend: another(), keepsPin: false };
-    if (!pool.servesPinned(pinned)) {
-      // With a quorum, only the cluster's verdict moves a session, so that one node's bad link does not affect the others.
-      const isLocal = pinned.runtime.locallyDown && pinned.spec.state !== 'maintenance';
-      return { backend: strict ? null : another(), keepsPin: strict || (isLocal && this.#pins.hasQuorum !== false) };
-    }
-    const tried = pick.tried.some(({ runtime }) => runtime.key === pinned.runtime.key);
-    if (strict) return { backend: tried ? null : pinned, keepsPin: true };
-    const isSuspect = pinned.runtime.locallyDown || pinned.runtime.suspectUntilMs > this.#clock.nowMs();
-    if (!tried && !isSuspect) return { backend: pinned, keepsPin: true };
-    return { backend: another() ?? (tried ? null : pinned), keepsPin: true };
+  /** `home` is null for a new session, and for one whose backend was removed. */
+  #place(pool: Pool, home: Backend | null, { pick, wait }: SessionRequest, key: () => string): Placement {
+    if (home === null) return { backend: pool.pickByKey(key(), pick), action: 'move' };
+    return placeSession(pool, home, {
+      pick,
+      wait,
+      key,
+      isStrict: pool.spec.affinity?.strict === true,
+      hasQuorum: this.#pins.hasQuorum !== false,
+      nowMs: this.#clock.nowMs(),
+      logNowMs: this.#clock.logNowMs(),
+    });
   }
 }

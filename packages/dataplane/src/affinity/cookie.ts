@@ -4,13 +4,18 @@
  *
  * Format: `<backend id>.<expiry in seconds, base 36>.<HMAC-SHA-256, 128 bits, base64url>`. The signature also covers
  * the pool name, or a scope that several pools share.
+ *
+ * By default, the same value is set under two names. All pools share the first, which therefore shows the pool that the
+ * client has used last. The second belongs to one pool, so that no response of another pool can overwrite it.
  */
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import type { AffinitySpec } from '@flotilla/shared';
 
 const MAC_BYTES = 16;
 const SECOND_MS = 1_000;
-const SAME_SITE = { lax: 'Lax', strict: 'Strict', none: 'None' } as const;
+const SAME_SITE = { lax: 'Lax', strict: 'Strict', none: 'None', unset: null } as const;
+/** The format needs an expiry, even for a cookie that lasts as long as the browser's session. */
+const UNLIMITED_MS = 3_650 * 86_400_000;
 /** Size of the cache of verified cookies, which saves an HMAC on each request of a busy session. */
 const VERIFIED_MAX_COUNT = 8_192;
 
@@ -27,6 +32,13 @@ export interface CookieContent {
   /** Expiry in log time. */
   readonly expiresMs: number;
 }
+
+/** How long a new cookie's signature is valid. */
+export const lifetimeMs = ({ ttlMs }: AffinitySpec): number => ttlMs || UNLIMITED_MS;
+
+/** Takes the Set-Cookie value with the shared name, and returns the one with the pool's own name, if it has one. */
+export const ownCookie = ({ name, ownName }: AffinitySpec, setCookie: string): string | null =>
+  ownName === undefined ? null : ownName + setCookie.slice(name.length);
 
 export function encodeCookie(scope: CookieScope, content: CookieContent): string {
   const expiry = Math.ceil(content.expiresMs / SECOND_MS).toString(36);
@@ -74,12 +86,14 @@ function periodMs(ttlMs: number): number {
 export function cookieAttributes({ ttlMs, cookie }: AffinitySpec, isSecure: boolean): string {
   const { sameSite, secure, domain, path, httpOnly } = cookie;
   const isForTls = secure === 'always' || (secure === 'auto' && isSecure);
+  // Browsers refuse SameSite=None without Secure.
+  const site = SAME_SITE[sameSite === 'auto' ? (isForTls ? 'none' : 'unset') : sameSite];
   return [
     `Path=${path}`,
     ...(domain === null ? [] : [`Domain=${domain}`]),
-    `Max-Age=${Math.floor(ttlMs / SECOND_MS)}`,
+    ...(ttlMs === 0 ? [] : [`Max-Age=${Math.floor(ttlMs / SECOND_MS)}`]),
     ...(httpOnly ? ['HttpOnly'] : []),
-    `SameSite=${SAME_SITE[sameSite]}`,
+    ...(site === null ? [] : [`SameSite=${site}`]),
     ...(isForTls ? ['Secure'] : []),
   ].join('; ');
 }

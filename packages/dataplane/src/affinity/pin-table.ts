@@ -26,7 +26,7 @@ export interface Pin {
   readonly isNeeded?: boolean;
   /** True if the backend created the session or took it over, so that the pin replaces any other. */
   readonly replaces?: boolean;
-  /** True if the backend took the session over. The cluster rejects that if it knows the previous one to be healthy. */
+  /** True if the previous backend is out of service. The cluster rejects that if it knows that one to be healthy. */
   readonly isMoved?: boolean;
 }
 

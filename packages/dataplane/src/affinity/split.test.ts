@@ -86,6 +86,42 @@ test.each(['cookie', 'cookie-learn'] as const)(
   },
 );
 
+/** Gives the pools the names of the default cookie, and returns a visitor who keeps cookies as a browser does. */
+async function addDefaultApps() {
+  await addApps(null);
+  for (const name of POOLS) editPool(name, () => ({ affinity: affinitySpec({ ownName: `LB_${name}` }) }));
+  const jar = new Map<string, string>();
+  return async (path = '/') => {
+    const { text, headers } = await send(proxy.port, path, { headers: { cookie: [...jar.values()].join('; ') } });
+    for (const line of headers['set-cookie'] ?? []) jar.set(line.split('=')[0]!, line.split(';')[0]!);
+    return { text, jar };
+  };
+}
+
+test('keeps a client with the default cookies of two pools of a split in the pool that it has used last', async () => {
+  const browse = await addDefaultApps();
+  const pools = [];
+  for (const weight of [0, 100, 1, 0, 99]) {
+    await applyHttp(weight);
+    pools.push((await browse()).text);
+  }
+  expect(pools).toEqual(['old', 'new', 'new', 'old', 'old']);
+});
+
+test('keeps the default cookies of two pools on one host apart, even if their first responses overlap', async () => {
+  const browse = await addDefaultApps();
+  for (const name of POOLS)
+    editPool(name, ({ backends: [first] }) => ({ backends: [first!, { ...first!, id: 'b2', slot: first!.slot + 9 }] }));
+  await proxy.apply({ protocol: 'http', routes: POOLS.map((pool) => ({ match: { path: `/${pool}` }, pool })) });
+  const [{ jar }] = await Promise.all([browse('/old'), browse('/new')]);
+  const homes = () => POOLS.map((pool) => jar.get(`LB_${pool}`)!.split('.')[0]);
+  const before = homes();
+  for (const pool of [...POOLS, ...POOLS]) {
+    await browse(`/${pool}`);
+    expect(homes()).toEqual(before);
+  }
+});
+
 test('keeps a header-learn session in its pool while that has a share', async () => {
   await addApps(affinitySpec({ type: 'header-learn' }));
   await applyHttp(100);

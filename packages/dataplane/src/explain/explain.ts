@@ -144,9 +144,9 @@ function decideByProxy(pool: BackendPool, input: DecisionInput): Decision {
   const { spec } = pool;
   const session = sessionOf(pool, input);
   const pinned = session.pin === null ? null : pool.backend(session.pin);
-  if (pinned !== null && pool.servesPinned(pinned))
+  if (pinned !== null && pool.servesPinned(pinned) && !pool.isIdleBackup(pinned))
     return { ...session, choice: pinned.id, deterministic: true, why: `pinned by ${spec.affinity?.type}` };
-  if (pinned !== null && spec.affinity?.strict === true)
+  if (pinned !== null && spec.affinity?.strict === true && !pool.isIdleBackup(pinned))
     return {
       ...session,
       choice: null,

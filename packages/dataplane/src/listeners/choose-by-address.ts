@@ -5,7 +5,8 @@ import type { Accepted } from '../base/connection.ts';
 import type { DataplaneContext } from '../base/context.ts';
 import { engineOf } from '../request/engine.ts';
 import type { Backend, ListenerTable, Pool, RouteTable } from '../routing/table.ts';
-import { renamedPool, Selector } from '../upstream/selector.ts';
+import { renamedPool } from '../upstream/configured-backends.ts';
+import { Selector } from '../upstream/selector.ts';
 
 export class AddressSelector extends Selector {
   readonly clientIp: string;
@@ -39,8 +40,8 @@ export class AddressSelector extends Selector {
   protected pick(pool: Pool): Backend | null {
     const { affinity } = pool.spec;
     if (affinity === null) return pool.pick(this);
-    const session = { pick: this, isSecure: false, affinityKey: '' };
-    return engineOf(this.context).affinity.choose(pool, affinity, session).backend;
+    const client = { isSecure: false, affinityKey: '', isSplit: false };
+    return this.pickSession(engineOf(this.context).affinity, pool, affinity, client).backend;
   }
 
   /** The clients of a removed listener keep their pools while they drain. */

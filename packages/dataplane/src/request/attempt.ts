@@ -13,6 +13,7 @@ import type { QueuedRequest } from '../upstream/queue-lane.ts';
 import type { BodyFraming, Refusal, UpstreamHandle, Upstreams, UpstreamUser } from '../upstream/user.ts';
 import type { Wire } from '../wire/wire.ts';
 import { BufferedRequest } from './bodies/buffered-request.ts';
+import { confirmSession } from './choose-backend.ts';
 import { noteConnectionAuth, releaseConnection } from './connection-auth.ts';
 import type { Exchange } from './exchange.ts';
 import { backendHead, writeRequestEnd } from './forward.ts';
@@ -186,6 +187,7 @@ export class Attempt extends QueuedAttempt implements UpstreamUser, QueuedReques
     observeLatency(exchange);
     noteResponseHead(exchange);
     noteConnectionAuth(exchange, head);
+    confirmSession(exchange, head.status);
     if (exchange.head.hasBody) setBodyWanted(exchange, !isRefusal(head.status));
     return exchange.cache?.responseHead(head, framing) === true || sender.head(head, framing);
   }
@@ -223,6 +225,7 @@ export class Attempt extends QueuedAttempt implements UpstreamUser, QueuedReques
     const { sender } = this.#host;
     this.cancelTimer();
     recordHead(exchange, head);
+    confirmSession(exchange, head.status);
     if (!sender.switchingHead(head) || !exchange.enter(STATE.tunneling)) return;
     this.#tunnel = new Tunnel(exchange, this, sender);
     exchange.client.startTunnel();
@@ -317,6 +320,7 @@ export class Attempt extends QueuedAttempt implements UpstreamUser, QueuedReques
     if (exchange.state === STATE.done) return;
     if (this.upload !== null) return this.upload.stop(null);
     if (this.#tunnel !== null) return host.tunnelClosed(this.#tunnel.hasBackendEnded);
+    if (connection?.isUnread !== true) exchange.selector.noteBroken();
     const isStale = connection !== null && !headSeen && afterStale(exchange, connection, this.#canReplay);
     interruptAttempt(exchange, isStale ? 'stale-connection' : error.reason);
     recordBrokenResponse(exchange, host.sender.wasCongested);

@@ -6,7 +6,8 @@ import { drawPool } from '../affinity/split.ts';
 import { ERROR } from '../message/errors.ts';
 import { errorReply, type Reply } from '../message/reply.ts';
 import type { Backend, Pool, RouteTable } from '../routing/table.ts';
-import { type Failure, renamedPool, Selector } from '../upstream/selector.ts';
+import { renamedPool } from '../upstream/configured-backends.ts';
+import { type Failure, Selector } from '../upstream/selector.ts';
 import { authenticatedBackend } from './connection-auth.ts';
 import type { Exchange } from './exchange.ts';
 import { destinationPool, isForOneBackend } from './probe.ts';
@@ -42,7 +43,16 @@ export function keepInPool(exchange: Exchange, pool: Pool): void {
     isSecure: exchange.isSecure(),
     affinityKey: exchange.engine.context.affinityKey(),
   };
-  exchange.setCookie = exchange.engine.affinity.choose(pool, affinity, session).setCookie;
+  const { setCookie, isMove } = exchange.engine.affinity.choose(pool, affinity, session);
+  exchange.setCookie = isMove === true ? '' : setCookie;
+}
+
+/** Completes the move of a session. A backend that responds with an error may be part of the same outage. */
+export function confirmSession(exchange: Exchange, status: number): void {
+  const { session } = exchange.selector;
+  if (session?.isMove !== true) return;
+  if (status >= 500) exchange.setCookie = '';
+  else exchange.engine.affinity.confirm(session);
 }
 
 export class RequestSelector extends Selector implements RequestFacts {
@@ -133,8 +143,8 @@ export class RequestSelector extends Selector implements RequestFacts {
     const { affinity } = pool.spec;
     if (affinity === null) return pool.pick(this);
     const isSplit = affinity.type === 'cookie-learn' && (exchange.route?.stickyShares() ?? null) !== null;
-    const session = { pick: this, isSecure: exchange.isSecure(), affinityKey: this.context.affinityKey(), isSplit };
-    const choice = exchange.engine.affinity.choose(pool, affinity, session);
+    const client = { isSecure: exchange.isSecure(), affinityKey: this.context.affinityKey(), isSplit };
+    const choice = this.pickSession(exchange.engine.affinity, pool, affinity, client);
     exchange.setCookie = choice.setCookie;
     return choice.backend;
   }

@@ -28,7 +28,8 @@ export abstract class QueuedAttempt {
   }
 
   get queueDelayMs(): number | null {
-    return this.exchange.selector.steering?.queueDelayMs ?? null;
+    const { selector } = this.exchange;
+    return selector.waitsForSession ? null : (selector.steering?.queueDelayMs ?? null);
   }
 
   get queueLimitMs(): number {
@@ -37,7 +38,11 @@ export abstract class QueuedAttempt {
 
   findBackend(): boolean {
     const { selector } = this.exchange;
-    return selector.chooseFromQueue() === null || !selector.waitsForPool;
+    const { waitsForSession } = selector;
+    // The two kinds of wait have different limits, so a request that changes between them joins the queue again.
+    return (
+      selector.chooseFromQueue() === null || !selector.waitsForPool || selector.waitsForSession !== waitsForSession
+    );
   }
 
   hasLostBackend(): boolean {

@@ -1,4 +1,5 @@
 /** Phase 5, respond: builds the response for the client and chooses its body framing. */
+import { ownCookie } from '../affinity/cookie.ts';
 import { CHUNKED, LAST_CHUNK, writeChunk } from '../http1/chunked-encoder.ts';
 import { ERROR, type HttpError } from '../message/errors.ts';
 import { type Field, FieldName, fieldOf, NO_FIELDS, sectionBytes } from '../message/field.ts';
@@ -45,7 +46,10 @@ function addSession(exchange: Exchange, head: ResponseHead, fields: Field[]): vo
     return engine.affinity.learnHeader(backend, affinity, fields, login);
   }
   const cookie = affinity?.type === 'cookie-learn' ? learnCookie(exchange, head) : exchange.setCookie;
-  if (cookie !== '') fields.push(SET_COOKIE.with(cookie));
+  if (cookie === '') return;
+  fields.push(SET_COOKIE.with(cookie));
+  const own = affinity ? ownCookie(affinity, cookie) : null;
+  if (own !== null) fields.push(SET_COOKIE.with(own));
 }
 
 /** Keeps a request ID that the backend set, because clients use it to refer to the request. */

@@ -63,7 +63,7 @@ export class BackendPool implements Pool {
   }
 
   /** Updates the weight, state and verdict of one backend. Ignores an unknown ID. */
-  update({ id, weight, state, verdict, upSinceMs }: BackendDelta): void {
+  update({ id, weight, state, verdict, upSinceMs, lastDown }: BackendDelta): void {
     const backend = this.#byId.get(id);
     if (backend === undefined) return;
     forgetIfEnabled(backend, state);
@@ -76,6 +76,7 @@ export class BackendPool implements Pool {
       state,
       verdict: isOverridden ? backend.spec.verdict : verdict,
       upSinceMs,
+      ...(lastDown && { lastDown }),
     };
     this.#plan = null;
   }
@@ -176,6 +177,15 @@ export class BackendPool implements Pool {
 
   pickByKey(key: string, request: PickContext): Backend | null {
     return this.#pickFrom('sessionTiers', hash32(key, KEY_SEED), request);
+  }
+
+  pickBackup(key: string, { tried }: PickContext, { spec }: Backend): Backend | null {
+    const tiers = this.plan().sessionTiers.filter(({ priority }) => priority > spec.priority);
+    return pickFrom(tiers, hash32(key, KEY_SEED), (backend) => hasBackend(tried, backend));
+  }
+
+  isIdleBackup({ spec }: Backend): boolean {
+    return (this.plan().tiers[0]?.priority ?? Infinity) < spec.priority;
   }
 
   get servingCount(): number {

@@ -11,6 +11,7 @@
 import { BACKEND_SLOTS_MAX, ownerOf, sharedClockMs } from '@flotilla/shared';
 import type { BackendSpec, BackendState, Quotas, SharedMemory, UpstreamSpec } from '@flotilla/shared';
 import { type ConditionSource, TrackRecord } from '../balancing/track-record.ts';
+import { Refusals } from './refusals.ts';
 import type { BackendRuntime, Pool, PoolWaiting } from './table.ts';
 import { Reservation } from './waiting-order.ts';
 
@@ -162,6 +163,7 @@ class SharedRuntime implements BackendRuntime {
   onIdle: (() => void) | null = null;
   upstream: unknown = null;
   consecutiveErrors = 0;
+  readonly refusals = new Refusals();
   readonly record: TrackRecord;
   readonly #counts: Int32Array;
   readonly #own: Int32Array;

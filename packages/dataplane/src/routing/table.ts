@@ -22,6 +22,7 @@ import type { Certificates } from './certificate-store.ts';
 import type { Challenges } from './challenges.ts';
 import type { Conditions } from './conditions.ts';
 import type { RouteQuery } from './readings.ts';
+import type { Refusals } from './refusals.ts';
 
 export interface RoutingTable {
   readonly index: number;
@@ -100,6 +101,10 @@ export interface Pool {
   pick(request: PickContext): Backend | null;
   /** Picks a session's backend by hash, whatever the pool's algorithm, so that all nodes make the same choice. */
   pickByKey(key: string, request: PickContext): Backend | null;
+  /** Like `pickByKey`, but only among the backends whose priority comes after that of `regular`. */
+  pickBackup(key: string, request: PickContext, regular: Backend): Backend | null;
+  /** Whether backends with a priority before that of this one take the new work. */
+  isIdleBackup(backend: Backend): boolean;
   /** Returns the backends that take new work and have the priority of this one. */
   equalsOf(backend: Backend): readonly Backend[];
   /** The number of backends that share the new work, without backups that wait. */
@@ -196,6 +201,7 @@ export interface BackendRuntime {
   end(): void;
   /** Until this time (the context's `nowMs`), picks skip the backend if another one is available. */
   suspectUntilMs: number;
+  readonly refusals: Refusals;
   /** True if this node's own probes cannot reach the backend, regardless of the cluster's verdict. */
   locallyDown: boolean;
   /** Connections to the backend's previous address count only while it is out of service. */

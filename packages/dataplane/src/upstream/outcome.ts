@@ -74,6 +74,8 @@ export function recordOutcome(
   if (backend === null || status >= 500) return;
   const { runtime } = backend;
   const { suspicion, penalty, errors } = effectsOf(outcome, details);
+  if (outcome === 'upstream-connect-failure') runtime.refusals.refused(context.nowMs());
+  else if (outcome === 'connected' || outcome === 'stream-connected') runtime.refusals.connected(context.nowMs());
   if (suspicion === 'clear') runtime.suspectUntilMs = 0;
   else if (suspicion === 'add') runtime.suspectUntilMs = context.nowMs() + (details?.suspectMs ?? SUSPECT_MS);
   if (penalty === 'clear') runtime.record.responded();

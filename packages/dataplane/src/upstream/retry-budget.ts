@@ -5,6 +5,7 @@
  * pool.
  */
 import { RETRY_BUDGET_WINDOW_MS } from '../limits.ts';
+import type { Pool, PoolWaiting } from '../routing/table.ts';
 
 export class RetryBudget {
   #requests = 0;
@@ -38,3 +39,9 @@ export class RetryBudget {
     this.#windowEndMs = nowMs + RETRY_BUDGET_WINDOW_MS;
   }
 }
+
+/** The key is the part of a pool that survives table swaps. */
+const budgets = new WeakMap<PoolWaiting, RetryBudget>();
+
+export const budgetOf = ({ waiting }: Pool): RetryBudget =>
+  budgets.get(waiting) ?? budgets.getOrInsert(waiting, new RetryBudget());

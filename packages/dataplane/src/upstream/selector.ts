@@ -2,27 +2,29 @@
  * Selects the backends for one request, subrequest, TCP connection or UDP session. It owns the current pool, the
  * backends that were tried and the pool's retry policy. A subclass identifies the client and its route.
  */
-import { gradeBackend, type QueueReason, type RetrySpec, routeSplit, type UpstreamSpec } from '@flotilla/shared';
+import type { AffinitySpec, QueueReason, RetrySpec, UpstreamSpec } from '@flotilla/shared';
 import { adaptivePoolOf } from '../adaptive/adaptive-pool.ts';
 import { AdaptiveRequest } from '../adaptive/adaptive-request.ts';
 import type { ObservedAttempt, RequestFacts } from '../adaptive/observed-request.ts';
+import type { Affinity, SessionChoice, SessionRequest } from '../affinity/affinity.ts';
 import type { DataplaneContext } from '../base/context.ts';
 import { ERROR, type HttpError } from '../message/errors.ts';
 import { idlePermitWaitMs } from '../routing/permit-wait.ts';
-import type { AwaitedBackends, Backend, PickContext, Pool, PoolWaiting, RouteTable } from '../routing/table.ts';
+import type { AwaitedBackends, Backend, PickContext, Pool } from '../routing/table.ts';
+import { stillConfigured } from './configured-backends.ts';
 import { outcomeOf } from './ending.ts';
 import { recordOutcome } from './outcome.ts';
-import { RetryBudget } from './retry-budget.ts';
+import { budgetOf } from './retry-budget.ts';
+import { SESSION_QUEUE_LIMITS, SessionWait } from './session-wait.ts';
 
 export type Failure = RetrySpec['on'][number];
+type SessionClient = Required<Omit<SessionRequest, 'pick' | 'wait'>>;
 type Accepts = (backend: Backend, pool: Pool) => boolean;
 
 /** Most requests are never retried, so they share this list. */
 const NONE_TRIED: readonly Backend[] = [];
 /** A request that an adaptive pool holds back would otherwise wait at the backend, where only its own timeouts apply. */
 const NO_QUEUE_LIMITS = { maxPending: Infinity, queueTimeoutMs: Infinity };
-/** The key is the part of a pool that survives table swaps. */
-const budgets = new WeakMap<PoolWaiting, RetryBudget>();
 
 /** `pool` and `backend` are the first choice. `isOver` is set once the work has returned to it. */
 interface Detour {
@@ -41,12 +43,17 @@ export abstract class Selector implements PickContext {
   /** Why the work has waited in the pool's queue, or null if it has not. */
   queueReason: QueueReason | null = null;
   steering: AdaptiveRequest | null = null;
+  /** Null unless the latest choice was made by the pool's affinity. */
+  session: SessionChoice | null = null;
   protected readonly context: DataplaneContext;
   #pool: Pool | null = null;
   #backend: Backend | null = null;
   #tried = NONE_TRIED;
   #retriesCount = 0;
   #detour: Detour | null = null;
+  #sessionWait: SessionWait | null = null;
+  /** The backends that have received the request, and then broken the connection. */
+  #broken = NONE_TRIED;
 
   constructor(context: DataplaneContext) {
     this.context = context;
@@ -82,7 +89,13 @@ export abstract class Selector implements PickContext {
   /** Is the same for queued work that can use the same backends, and empty if it can use any. */
   get queueKey(): string {
     if (!this.waitsForPool) return this.#backend?.runtime.key ?? '';
+    if (this.waitsForSession) return `return of ${this.#backend?.runtime.key}`;
     return this.steering?.waitKey || this.permitWait?.key || this.#tried.map(exclusionKey).join();
+  }
+
+  /** True if the work waits in the pool's queue because the backend of its session is away. */
+  get waitsForSession(): boolean {
+    return this.waitsForPool && this.session?.mustWait === true;
   }
 
   /** True if a session or a hashed key waits in the pool's queue for the chosen backend. */
@@ -132,6 +145,19 @@ export abstract class Selector implements PickContext {
 
   // ---- choosing ----
 
+  /** Implements `pick` for a pool with affinity. */
+  protected pickSession(sessions: Affinity, pool: Pool, spec: AffinitySpec, client: SessionClient): SessionChoice {
+    if (this.#sessionWait !== null && this.session?.mustWait) this.#tried = this.#sessionWait.stillFailed(this.#tried);
+    const wait = this.canWait ? (this.#sessionWait?.state ?? 'allowed') : undefined;
+    const { isSecure, affinityKey, isSplit } = client;
+    const choice = (this.session = sessions.choose(pool, spec, { pick: this, isSecure, affinityKey, isSplit, wait }));
+    if (choice.mustWait === true && choice.backend !== null) {
+      this.waitsForPool = true;
+      (this.#sessionWait ??= new SessionWait(this.context, choice.backend)).watch();
+    }
+    return choice;
+  }
+
   /** Makes the first choice. Returns null if no backend is available. */
   start(pool: Pool): Backend | null {
     this.#pool = pool;
@@ -146,6 +172,11 @@ export abstract class Selector implements PickContext {
   /** Must be called when the work joins the pool's queue. Returns the limits of its wait. */
   enterQueue({ spec }: Pool, attempt: ObservedAttempt): Pick<UpstreamSpec, 'maxPending' | 'queueTimeoutMs'> {
     const { steering } = this;
+    if (this.waitsForSession) {
+      steering?.end(false);
+      this.queueReason = 'session';
+      return SESSION_QUEUE_LIMITS;
+    }
     steering?.queued(attempt);
     const isAdaptiveWait = steering !== null && steering.waitKey !== null;
     this.queueReason = isAdaptiveWait ? steering.waitReason : 'max-connections';
@@ -187,6 +218,11 @@ export abstract class Selector implements PickContext {
     if (this.#pool !== null) budgetOf(this.#pool).request(this.context.timers.nowMs);
   }
 
+  /** Records that the backend has broken the connection after it may have read the request. */
+  noteBroken(): void {
+    if (this.#backend !== null) this.#broken = [...this.#broken, this.#backend];
+  }
+
   /** Chooses another backend if the pool's policy allows it. The caller must know that repeating the work is safe. */
   retry(failure: Failure, accepts?: Accepts, cause = String(failure)): boolean {
     const { pool, backend, context } = this;
@@ -198,7 +234,9 @@ export abstract class Selector implements PickContext {
     const isFree = failure === 'connect-failure';
     if (!isFree && !budgetOf(pool).tryRetry(context.timers.nowMs, policy.budgetRatio, policy.budgetMinCount))
       return false;
-    this.#tried = [...this.#tried, backend];
+    // Another backend would not know the session, so its own gets a second chance after a crash.
+    const isKept = failure === 'reset' && this.session?.isHome === true && this.#broken.length === 1;
+    if (!isKept) this.#tried = [...this.#tried, backend];
     const isAccepted: Accepts = (other, current) =>
       (!isExtra || other.spec.priority > backend.spec.priority) && accepts?.(other, current) !== false;
     if (!this.#chooseAnother(isAccepted)) return false;
@@ -231,7 +269,7 @@ export abstract class Selector implements PickContext {
     this.#detour ??= { pool: this.#pool, backend: this.#backend, visited: [this.#backend], isOver: false };
     this.#detour.visited.push(backend);
     this.steering?.end(false);
-    this.steering = null;
+    this.steering = this.session = null;
     this.#pool = pool;
     this.#backend = backend;
   }
@@ -297,14 +335,17 @@ export abstract class Selector implements PickContext {
 
   /** If there is no acceptable backend, keeps the previous one for the log and returns false. */
   #chooseAnother(accepts?: Accepts): boolean {
-    if (this.detouredFrom !== null) return false;
-    const { pool, backend, waitsForPool, permitWait } = this;
+    // A request that has crashed two backends would take down the others too.
+    const isHarmful = this.#broken.some(({ runtime }) => runtime !== this.#broken[0]?.runtime);
+    if (this.detouredFrom !== null || isHarmful) return false;
+    const { pool, backend, waitsForPool, permitWait, session } = this;
     const other = this.#choose(false);
     if (other !== null && this.#pool !== null && accepts?.(other, this.#pool) !== false) return true;
     this.#pool = pool;
     this.#backend = backend;
     this.waitsForPool = waitsForPool;
     this.permitWait = permitWait;
+    this.session = session;
     return false;
   }
 
@@ -320,8 +361,10 @@ export abstract class Selector implements PickContext {
     if (!isQueued || pool.waiting !== this.#pool?.waiting) pool.waiting.queue?.serve();
     this.#pool = pool;
     const steering = pool.spec.adaptive === true || this.steering !== null ? this.#steeringFor(pool) : null;
+    if (pool.spec.affinity === null) this.session = null;
     this.#backend = this.pick(pool);
-    if (this.#backend !== null && steering?.mustWait(this.#backend) === true) this.waitsForPool = true;
+    if (this.#backend !== null && !this.waitsForSession && steering?.mustWait(this.#backend) === true)
+      this.waitsForPool = true;
     // If no other backend is left, wait in the queue of the last one tried, which may come back within reconnectMs.
     if (this.#backend === null && pool.spec.upstream.reconnectMs > 0 && this.queuesForRestart) {
       this.#backend = stillConfigured(pool, this.#tried.at(-1) ?? null);
@@ -345,32 +388,5 @@ export abstract class Selector implements PickContext {
   }
 }
 
-/** Returns a pool of the route that has only backends of the deleted pool. Work that has passed older rules may use it. */
-export function renamedPool(context: DataplaneContext, deleted: Pool, route: RouteTable): Pool | null {
-  const addresses = new Set(deleted.latest.backends.map(addressOf));
-  const renamed = routeSplit(route.spec)
-    .flatMap(({ pool, weight }) => (weight === 0 ? [] : (context.table().pools.get(pool) ?? [])))
-    .find(({ backends }) => backends.length > 0 && backends.every((backend) => addresses.has(addressOf(backend))));
-  return renamed ?? null;
-}
-
-/** Returns the current version of a backend if the configuration allows it any work, whatever its health. */
-export function stillConfigured(pool: Pool | null, backend: Backend | null): Backend | null {
-  const current = pool === null || backend === null ? null : pool.backend(backend.id);
-  return current !== null && current.runtime === backend?.runtime && gradeBackend(current.spec, 'all').keepsOpen
-    ? current
-    : null;
-}
-
-/** True if the configuration has taken a backend away from its open connections, which is planned work. */
-export function isWithdrawn(context: DataplaneContext, backend: Backend): boolean {
-  return stillConfigured(context.table().pools.get(backend.pool) ?? null, backend) === null;
-}
-
-const budgetOf = ({ waiting }: Pool): RetryBudget =>
-  budgets.get(waiting) ?? budgets.getOrInsert(waiting, new RetryBudget());
-
 /** Differs from the key of work that waits for this backend. */
 const exclusionKey = ({ runtime }: Backend): string => `not ${runtime.key}`;
-
-const addressOf = ({ host, port }: Backend): string => `${host}:${port}`;

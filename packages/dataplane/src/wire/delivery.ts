@@ -1,7 +1,15 @@
 /** Decisions that depend on which bytes the peer of a connection has acknowledged. */
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
-import { acknowledgedBytes, descriptorOf, isSending, resetOnClose, skipTimeWait, unsentBytes } from '@flotilla/native';
+import {
+  acknowledgedBytes,
+  descriptorOf,
+  isSending,
+  resetOnClose,
+  skipTimeWait,
+  unacknowledgedMs,
+  unsentBytes,
+} from '@flotilla/native';
 import { DELIVERY_POLL_MAX_MS, LINGER_TOTAL_MAX_MS } from '../limits.ts';
 import { NativeWire } from './native-wire.ts';
 import type { Wire } from './wire.ts';
@@ -31,6 +39,9 @@ export function backlogBytes(wire: Wire): number {
 
 /** The bytes that the peer has acknowledged so far. The result is constant if the system does not provide the count. */
 export const deliveredBytes = (wire: Wire): number => acknowledgedBytes(fdOf(wire));
+
+/** For how long the peer's machine has ignored what was sent to it, or 0 if it responds. */
+export const unresponsiveMs = (wire: Wire): number => unacknowledgedMs(fdOf(wire));
 
 /**
  * Frees the local port when the connection closes, instead of a minute later. Unlike with an immediate reset, the peer

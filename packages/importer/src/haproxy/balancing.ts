@@ -111,26 +111,26 @@ function cookieAffinity(scope: Scope, servers: readonly Server[]): Affinity | nu
     scope.report.different(statement, 'Sessions also stick to the servers without a `cookie`.');
   if (!options.has('insert')) return { type: 'cookie-learn', name, ttlMs };
   const attributes = options.all.map(({ keyword, value }) => (keyword === 'attr' ? value : '')).join(';');
-  const sameSite = (['strict', 'none'] as const).find((value) =>
+  const sameSite = (['strict', 'lax', 'none'] as const).find((value) =>
     attributes.toLowerCase().includes(`samesite=${value}`),
   );
   const has = (flag: string): boolean => options.has(flag) || attributes.toLowerCase().split(/ *; */).includes(flag);
-  scope.report.different(
-    statement,
-    'The cookie always has Max-Age and SameSite, and no other `attr` or second domain.',
-  );
+  const expires = options.has('maxidle') || options.has('maxlife');
+  if (expires) scope.report.different(statement, 'The cookie has Max-Age, so it can outlast the session of a browser.');
+  if (options.has('attr') || options.all.filter(({ keyword }) => keyword === 'domain').length > 1)
+    scope.report.different(statement, 'The cookie has one domain, and no `attr` but SameSite, Secure and HttpOnly.');
   if (options.has('indirect')) scope.report.different(statement, 'Backends also receive the cookie.');
   for (const flag of ['nocache', 'postonly', 'preserve'].filter((each) => options.has(each))) {
     scope.report.different(statement, `\`${flag}\` is ignored.`);
   }
   const cookie: Affinity['cookie'] = {
-    sameSite: sameSite ?? 'lax',
+    sameSite: sameSite ?? 'unset',
     // Browsers reject SameSite=None without Secure.
     secure: has('secure') ? 'always' : sameSite === 'none' ? 'auto' : 'never',
     httpOnly: has('httponly'),
     domain: options.value('domain')?.replace(/^\./, '') ?? null,
   };
-  return { type: 'cookie', name, ttlMs, cookie };
+  return { type: 'cookie', name, ttlMs: expires ? ttlMs : 0, cookie };
 }
 
 function stickAffinity(scope: Scope, statement: Statement): Affinity | null {

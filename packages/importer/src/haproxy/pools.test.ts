@@ -148,7 +148,11 @@ it.each<[string, object]>([
     `option http-server-close | ${A}`,
     { retry: { attempts: 3, on: ['connect-failure'] }, upstream: { keepAliveMs: 0 } },
   ],
-  [`cookie SRV insert | ${A} cookie a`, { affinity: { cookie: { secure: 'never', httpOnly: false } } }],
+  [
+    `cookie SRV insert | ${A} cookie a`,
+    { affinity: { ttlMs: 0, cookie: { sameSite: 'unset', secure: 'never', httpOnly: false } } },
+  ],
+  [`cookie SRV insert attr SameSite=Lax | ${A} cookie a`, { affinity: { cookie: { sameSite: 'lax' } } }],
 ])('imports the backend %s', async (lines, expected) => {
   const { pool, directives } = await importPool(lines);
   expect(pool).toMatchObject(expected);

@@ -159,10 +159,12 @@ function affinityOf(scope: Scope, report: Report): Pool['affinity'] {
   const [statement] = scope.own('sticky');
   const [method, name, ...options] = statement?.args ?? [];
   if (statement === undefined || method !== 'cookie' || name === undefined) return undefined;
-  const ttlMs = durationMs(parameter(statement, 'expires') ?? '1h');
+  const expires = parameter(statement, 'expires');
+  const ttlMs = expires ? durationMs(expires) : 0;
   if (ttlMs === null || !options.every((option) => /^(?:expires=.*|path=\/|httponly)$/.test(option))) return undefined;
-  report.different(statement, 'The cookie has other values, so sessions move once. They last for affinity.ttlMs.');
-  return { type: 'cookie', name, ttlMs };
+  report.different(statement, 'The cookie has other values, so sessions move once.');
+  const cookie = { sameSite: 'unset', secure: 'never', httpOnly: options.includes('httponly') } as const;
+  return { type: 'cookie', name, ttlMs, cookie };
 }
 
 /** Returns the smallest value of a parameter that nginx has for each server, and Flotilla for the pool. */

@@ -27,9 +27,13 @@ export function shortDocument(draft: Draft): ImportedDocument {
   const document = omitDefaults(ConfigSchema, JSON.parse(JSON.stringify(documentOf(draft)))) as ImportedDocument;
   // A file that omits these fields gets other values than the defaults of the schema.
   for (const [at, pool] of (document.pools ?? []).entries()) {
-    const { health, discover } = draft.pools[at] ?? {};
+    const { health, discover, affinity } = draft.pools[at] ?? {};
     if (health?.path !== undefined) pool.health = { path: health.path, ...pool.health };
     if (pool.discover && discover?.removeAfterMs !== undefined) pool.discover.removeAfterMs = discover.removeAfterMs;
+    if (pool.affinity?.type !== 'cookie') continue;
+    if (affinity?.ttlMs !== undefined) pool.affinity.ttlMs = affinity.ttlMs;
+    const sameSite = affinity?.cookie?.sameSite;
+    if (sameSite !== undefined) pool.affinity.cookie = { sameSite, ...pool.affinity.cookie };
   }
   return document;
 }

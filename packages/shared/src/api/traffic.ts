@@ -68,7 +68,9 @@ const AccessRecordSchema = object(
     durationMs: optional(number()),
     queueMs: phaseMs,
     queueReason: optional(
-      string("Why it waited in the pool's queue: `max-connections`, `overload`, `heavy-client` or `hanging-path`."),
+      string(
+        "Why it waited in the pool's queue: `max-connections`, `session`, `overload`, `heavy-client` or `hanging-path`.",
+      ),
     ),
     connectMs: phaseMs,
     headMs: phaseMs,

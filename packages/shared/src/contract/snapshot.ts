@@ -70,8 +70,9 @@ export interface ListenerSpec extends Omit<ListenerConfig, 'routes'> {
 
 export type ListenerTls = NonNullable<ListenerConfig['tls']>;
 
-export interface PoolSpec extends Omit<PoolConfig, 'hash' | 'backends' | 'discover' | 'drainDeadlineMs'> {
+export interface PoolSpec extends Omit<PoolConfig, 'hash' | 'affinity' | 'backends' | 'discover' | 'drainDeadlineMs'> {
   readonly hash: HashSource;
+  readonly affinity: AffinitySpec | null;
   /** The configured value, or else the default for the pool. Absent means false. */
   readonly adaptive?: boolean;
   /**
@@ -83,7 +84,10 @@ export interface PoolSpec extends Omit<PoolConfig, 'hash' | 'backends' | 'discov
 }
 
 /** In a snapshot, `name` has its default filled in. It is '' for source-ip. */
-export type AffinitySpec = NonNullable<PoolConfig['affinity']>;
+export type AffinitySpec = NonNullable<PoolConfig['affinity']> & {
+  /** The second name of a cookie that has the default name, which all pools share. */
+  readonly ownName?: string;
+};
 export type HealthSpec = PoolConfig['health'];
 export type RetrySpec = PoolConfig['retry'];
 export type UpstreamSpec = PoolConfig['upstream'];
@@ -98,6 +102,13 @@ export interface BackendSpec extends Omit<BackendConfig, 'address'> {
   readonly shedsSessions?: boolean;
   /** Log time at which the backend last became available. Slow start is measured from this time. */
   readonly upSinceMs: number;
+  /** Set in a pool with affinity once the backend has been down. */
+  readonly lastDown?: {
+    /** Log time. */
+    readonly sinceMs: number;
+    /** True if the backend has refused its checks, and may serve its sessions again before it has passed them. */
+    readonly mayBeRestarting: boolean;
+  };
   /** The backend's index (0–65535) into {@link SharedMemory}. It is stable while the backend exists. */
   readonly slot: number;
 }
@@ -114,6 +125,7 @@ export interface CertificateSpec {
  * An update of one backend's weight and state, applied to the latest snapshot. Deltas on one port arrive in order,
  * without gaps.
  */
-export interface BackendDelta extends Pick<BackendSpec, 'id' | 'weight' | 'state' | 'verdict' | 'upSinceMs'> {
+export interface BackendDelta
+  extends Pick<BackendSpec, 'id' | 'weight' | 'state' | 'verdict' | 'upSinceMs' | 'lastDown'> {
   readonly pool: string;
 }

@@ -64,7 +64,7 @@ export const AVOID_REASONS = ['errors', 'slow'] as const;
 export type AvoidReason = (typeof AVOID_REASONS)[number];
 
 /** Why a request has waited in the queue of its pool. */
-export type QueueReason = 'max-connections' | 'overload' | 'heavy-client' | 'hanging-path';
+export type QueueReason = 'max-connections' | 'overload' | 'heavy-client' | 'hanging-path' | 'session';
 
 /** A backend that has had no bad attempt for this long is no longer avoided, even if it has had no good one either. */
 export const AVOIDANCE_EXPIRY_MS = 120_000;

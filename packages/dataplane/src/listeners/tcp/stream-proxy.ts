@@ -12,7 +12,7 @@ import { GAVE_UP_AFTER_MS } from '../../limits.ts';
 import type { Backend, RouteTable } from '../../routing/table.ts';
 import { outcomeOf } from '../../upstream/ending.ts';
 import { recordOutcome } from '../../upstream/outcome.ts';
-import { isWithdrawn } from '../../upstream/selector.ts';
+import { isWithdrawn } from '../../upstream/configured-backends.ts';
 import { keepReadingOnWriteError } from '../../wire/keep-reading.ts';
 import { receive } from '../../wire/receive.ts';
 import type { DialedWire, Receiver, Wire } from '../../wire/wire.ts';

@@ -7,6 +7,7 @@ import { backendTlsName, type OutcomeName, type PoolSpec } from '@flotilla/share
 import { type Accepted, proxiedAddresses } from '../../base/connection.ts';
 import type { Timer } from '../../base/timers.ts';
 import { ERROR, type HttpError } from '../../message/errors.ts';
+import { engineOf } from '../../request/engine.ts';
 import type { Backend, BackendRuntime, Pool } from '../../routing/table.ts';
 import { connectError, credentialsOf } from '../../upstream/dial.ts';
 import { outcomeOf } from '../../upstream/ending.ts';
@@ -16,6 +17,7 @@ import { PoolQueue } from '../../upstream/pool-queue.ts';
 import type { QueuedRequest } from '../../upstream/queue-lane.ts';
 import { proxyHeader } from '../../upstream/proxy-header-out.ts';
 import type { Selector } from '../../upstream/selector.ts';
+import { SESSION_QUEUE_LIMITS } from '../../upstream/session-wait.ts';
 import { rotatingLookup } from '../../wire/dial-lookup.ts';
 import { dialPlain } from '../../wire/dial-plain.ts';
 import { dialTls } from '../../wire/dial-tls.ts';
@@ -67,6 +69,8 @@ class Connector implements QueuedRequest {
   /** Null until the first round of attempts has failed. */
   #reconnectUntilMs: number | null = null;
   #isCanceled = false;
+  /** True if the stream leaves its queue with a connection reserved. */
+  #hasReserved = false;
   /** Why the last attempt failed. */
   #error: HttpError | null = null;
 
@@ -80,6 +84,11 @@ class Connector implements QueuedRequest {
     const { context } = this.#accepted;
     const { backend, pool, waitsForPool: takesAny } = this.#selector;
     if (backend === null || pool === null) return this.#reconnectOrGiveUp();
+    if (this.#selector.waitsForSession) {
+      this.#queue = poolQueueOf(pool, context);
+      this.#events.queued();
+      return this.#queue.add(this, SESSION_QUEUE_LIMITS, pool.backends.length);
+    }
     // A slot that another thread has freed goes to the streams that are already waiting.
     backendQueues.get(backend.runtime)?.serve();
     if (reserve(backend, pool)) return this.#connect(backend, pool);
@@ -104,23 +113,29 @@ class Connector implements QueuedRequest {
   }
 
   findBackend(): boolean {
+    const hasWaitedForSession = this.#selector.waitsForSession;
     this.#selector.chooseFromQueue();
-    const { backend, pool } = this.#selector;
-    return backend === null || pool === null || reserve(backend, pool);
+    const { backend, pool, waitsForSession } = this.#selector;
+    this.#hasReserved = false;
+    // The wait for a session's backend has other limits than that for a connection, so each has its own entry in a queue.
+    if (waitsForSession || hasWaitedForSession) return waitsForSession !== hasWaitedForSession;
+    return backend === null || pool === null || (this.#hasReserved = reserve(backend, pool));
   }
 
   leaveQueue(): void {
     this.#queue = null;
     const { backend, pool } = this.#selector;
-    if (backend === null || pool === null) this.#reconnectOrGiveUp();
-    else this.#connect(backend, pool);
+    if (backend !== null && pool !== null && this.#hasReserved) this.#connect(backend, pool);
+    else this.attempt();
   }
 
   /** A stream that could not get its own backend may use another one that has room now. Backups take no overflow. */
   fail(error: HttpError): void {
     const priority = this.#selector.backend?.spec.priority;
     const accepts = (other: Backend, pool: Pool): boolean =>
-      other.spec.priority === priority && (reserve(other, pool) || this.#selector.mayAwaitPermit(other, pool));
+      other.spec.priority === priority &&
+      !this.#selector.waitsForSession &&
+      ((this.#hasReserved = reserve(other, pool)) || this.#selector.mayAwaitPermit(other, pool));
     if (!this.#selector.retry('connect-failure', accepts)) this.#events.done(null, error.reason);
     else if (this.#selector.queueLimitMs < Infinity) this.attempt();
     else this.leaveQueue();
@@ -156,6 +171,7 @@ class Connector implements QueuedRequest {
       timer.cancel();
       socket.off('close', failed);
       recordOutcome(context, backend, 'stream-connected');
+      if (this.#selector.session !== null) engineOf(context).affinity.confirm(this.#selector.session);
       socket.once('close', () => release(backend.runtime));
       this.#events.done(upstream);
     });

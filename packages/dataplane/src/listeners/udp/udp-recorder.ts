@@ -4,7 +4,7 @@ import type { DropReason, ListenerStats } from '../../metrics/stats-recorder.ts'
 import type { ListenerTable, RouteTable } from '../../routing/table.ts';
 import { outcomeOf } from '../../upstream/ending.ts';
 import { recordOutcome } from '../../upstream/outcome.ts';
-import { isWithdrawn } from '../../upstream/selector.ts';
+import { isWithdrawn } from '../../upstream/configured-backends.ts';
 import { logRefusal, logStream } from '../stream-log.ts';
 import type { UdpTarget } from './udp-target.ts';
 import type { UpstreamFailure } from './udp-upstream.ts';

@@ -2,7 +2,7 @@
 import type { DataplaneContext } from '../../base/context.ts';
 import { isHealthy, routeSplit } from '@flotilla/shared';
 import type { Backend, ListenerTable, RouteTable } from '../../routing/table.ts';
-import { stillConfigured } from '../../upstream/selector.ts';
+import { stillConfigured } from '../../upstream/configured-backends.ts';
 import { portMapping } from '../backend-port.ts';
 import { AddressSelector } from '../choose-by-address.ts';
 

@@ -2,6 +2,7 @@
 import { describe, expect, test } from 'vitest';
 import type { RetrySpec } from '@flotilla/shared';
 import { freePorts, waitFor } from '@flotilla/shared/testing';
+import { startApp } from '../../testing/configured-proxy.ts';
 import { startBackend, startProxy } from '../../testing/http-fixture.ts';
 import { OK_RESPONSE, rawClient, rawRequest } from '../../testing/raw-tcp.ts';
 import type { RawPeer } from '../../testing/raw-tcp.ts';
@@ -21,6 +22,26 @@ const cut = (_: number, peer: RawPeer) => {
   return null;
 };
 const failing = (status: number) => () => `HTTP/1.1 ${status} No\r\nContent-Length: 3\r\n\r\nbad`;
+
+test.each([false, true])(
+  'sends a request that crashes servers to only two; on pooled connections: %s',
+  async (isPooled) => {
+    let crashedCount = 0;
+    const startFragile = async (): Promise<number> => {
+      const { port, server } = await startApp(({ url }, response) => {
+        if (url !== '/crash') return void response.end();
+        crashedCount++;
+        server.close().closeAllConnections();
+      });
+      return port;
+    };
+    const ports = await Promise.all(Array.from({ length: 4 }, startFragile));
+    const proxy = await startProxy(ports, { pool: retry(['connect-failure', 'reset'], { attempts: 9 }) });
+    if (isPooled) for (const _ of ports) await rawRequest(proxy.port, get());
+    expect(await rawRequest(proxy.port, get('/crash'))).toMatch(/^HTTP\/1\.1 502 /);
+    expect(crashedCount).toBe(2);
+  },
+);
 
 describe('connection failures', () => {
   test('retries any method on another backend and marks the unreachable one as suspect', async () => {

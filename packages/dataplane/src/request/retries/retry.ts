@@ -6,6 +6,7 @@
  * - If a pooled connection broke without a response, an idempotent request is retried once on a new connection.
  * - After any later failure, the request must be idempotent, its body replayable and its response not yet started. The
  * pool's policy and retry budget also apply.
+ * - Once two backends have broken the connection, no other gets the request, because it may have crashed them.
  *
  * A request with an `Idempotency-Key` counts as idempotent regardless of its method, because the sender asserts that
  * the backend detects duplicates (draft-ietf-httpapi-idempotency-key-header).

@@ -1,7 +1,11 @@
 /** Schema of a pool's sticky sessions. */
 import Type from 'typebox';
-import { closed, oneOf, orNull, since, sparse, withDefault } from '../language/build.ts';
+import { closed, oneOf, orNull, since, sparse, widened, withDefault } from '../language/build.ts';
 import { PIN_TTL_MAX_MS, TEXT_MAX_CHARS } from '../limits.ts';
+
+export const TTL_MIN_MS = 1_000;
+/** The default in the log, and in a user's file for all types but `cookie`: see `changed-defaults.ts`. */
+export const TTL_DEFAULT_MS = 3_600_000;
 
 /**
  * Cookie attributes for `type: cookie`. The path and domain are inserted into a header unescaped, so their patterns are
@@ -11,9 +15,11 @@ const AffinityCookieSchema = closed(
   {
     sameSite: withDefault(
       oneOf(
-        ['lax', 'strict', 'none'],
-        'The SameSite attribute. With `none`, browsers also send the cookie with cross-site requests.',
+        ['lax', 'strict', 'none', 'auto', 'unset'],
+        'The SameSite attribute. With `none`, browsers also send the cookie with cross-site requests, such as the POST of a single sign-on. `unset` leaves the attribute out. `auto` is `none` if the cookie is Secure, and `unset` otherwise.',
+        { auto: 12, unset: 12 },
       ),
+      // The default of a user's file is `auto`: see `changed-defaults.ts`.
       'lax',
     ),
     secure: withDefault(
@@ -47,6 +53,14 @@ const AffinityCookieSchema = closed(
   'The attributes of the cookie that Flotilla sets for type `cookie`.',
 );
 
+const ttlMs = (minimum: number) =>
+  Type.Integer({
+    minimum,
+    maximum: PIN_TTL_MAX_MS,
+    description:
+      'How long an idle client keeps its backend, at most. The default for `cookie` is 0: the cookie lasts until the browser ends its session. The other types need at least 1s, and have the default 1h. Not each request renews the session, so an idle one can expire after half of this time with `cookie`, and after three quarters with the other types.',
+  });
+
 export const AffinitySchema = closed(
   {
     type: oneOf(
@@ -58,19 +72,11 @@ export const AffinitySchema = closed(
       Type.String({
         maxLength: 128,
         description:
-          'The name of the cookie or header. It is required for `header`, `cookie-learn` and `header-learn`, and defaults to FLOTILLA for `cookie`.',
+          'The name of the cookie or header. It is required for `header`, `cookie-learn` and `header-learn`, and by default, `cookie` sets both FLOTILLA and FLOTILLA_POOL, with the name of the pool.',
       }),
       '',
     ),
-    ttlMs: withDefault(
-      Type.Integer({
-        minimum: 1_000,
-        maximum: PIN_TTL_MAX_MS,
-        description:
-          'How long an idle client keeps its backend, at most. Requests renew the session. Not each request does, so an idle session can expire after half of this time with `cookie`, and after three quarters with the other types.',
-      }),
-      3_600_000,
-    ),
+    ttlMs: withDefault(widened(12, ttlMs(0), ttlMs(TTL_MIN_MS)), TTL_DEFAULT_MS),
     strict: withDefault(
       Type.Boolean({
         description:

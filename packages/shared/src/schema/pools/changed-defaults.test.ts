@@ -53,10 +53,20 @@ it.each<[object, object, string | undefined]>([
   expect(pool?.upstream.maxConnectionsScope).toBe(scope);
 });
 
+it.each<[object, number, object]>([
+  [{ type: 'cookie' }, LEVEL, { ttlMs: 0, cookie: { sameSite: 'auto' } }],
+  [{ type: 'cookie' }, LEVEL - 1, { ttlMs: 3_600_000, cookie: { sameSite: 'lax' } }],
+  [{ type: 'cookie', ttlMs: 5_000, cookie: { path: '/a' } }, LEVEL, { ttlMs: 5_000, cookie: { sameSite: 'auto' } }],
+  [{ type: 'cookie', cookie: { sameSite: 'lax' } }, LEVEL, { ttlMs: 0, cookie: { sameSite: 'lax' } }],
+  [{ type: 'source-ip' }, LEVEL, { ttlMs: 3_600_000 }],
+])('completes the affinity %j at level %i', (affinity, level, expected) => {
+  expect(stored(documentOf({ affinity }), level).pools[0]?.affinity).toMatchObject(expected);
+});
+
 it('leaves malformed input for validation to report', () => {
   fc.assert(
     fc.property(fc.jsonValue(), (value) => {
-      const pools = [value, { health: value, upstream: value, discover: value }];
+      const pools = [value, { health: value, upstream: value, discover: value, affinity: value }];
       const listeners = [value, { routes: [value, { split: value }] }];
       for (const document of [value, { pools, listeners }]) documentWithCurrentDefaults(document, LEVEL);
     }),

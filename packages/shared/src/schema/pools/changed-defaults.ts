@@ -7,6 +7,7 @@
  */
 import { LEVEL_OF } from '../../feature-levels.ts';
 import { isObject, omitDefaults } from '../../traversal.ts';
+import { TTL_DEFAULT_MS } from './affinity.ts';
 import { REMOVE_AFTER_DEFAULT_MS } from './discover.ts';
 import { ALIVE_STATUSES } from './health.ts';
 import { HealthSchema } from './pool.ts';
@@ -16,10 +17,10 @@ type Fields = Readonly<Record<string, unknown>>;
 
 interface ChangedDefault {
   readonly level: number;
-  /** The object of the pool that has the fields. */
-  readonly section: 'health' | 'upstream' | 'discover';
+  /** The path of the object of the pool that has the fields. */
+  readonly section: 'health' | 'upstream' | 'discover' | 'affinity' | 'affinity.cookie';
   /** Whether the section leaves the choice to the default. */
-  readonly isOpen: (section: Fields) => boolean;
+  readonly isOpen: (section: Fields, pool: unknown) => boolean;
   /** What the omitted fields mean in the log. */
   readonly previous: Fields;
   /** What they mean in a user's file. */
@@ -50,6 +51,20 @@ const CHANGED_DEFAULTS: readonly ChangedDefault[] = [
     previous: { removeAfterMs: REMOVE_AFTER_DEFAULT_MS },
     current: () => ({ removeAfterMs: null }),
   },
+  {
+    level: LEVEL_OF.poolDefaults,
+    section: 'affinity',
+    isOpen: ({ type, ttlMs }) => type === 'cookie' && ttlMs === undefined,
+    previous: { ttlMs: TTL_DEFAULT_MS },
+    current: () => ({ ttlMs: 0 }),
+  },
+  {
+    level: LEVEL_OF.poolDefaults,
+    section: 'affinity.cookie',
+    isOpen: ({ sameSite }, pool) => sectionOf(pool, 'affinity')['type'] === 'cookie' && sameSite === undefined,
+    previous: { sameSite: 'lax' },
+    current: () => ({ sameSite: 'auto' }),
+  },
 ];
 
 /** A check that sets one of these fields is meant to use HTTP. */
@@ -70,9 +85,9 @@ function withOpenFields<T>(pool: T, level: number, valuesOf: (changed: ChangedDe
   if (!isObject(pool)) return pool;
   let result: Fields = pool;
   for (const changed of CHANGED_DEFAULTS) {
-    const { [changed.section]: section = {} } = result;
-    if (changed.level <= level && isObject(section) && changed.isOpen(section))
-      result = { ...result, [changed.section]: { ...section, ...valuesOf(changed, section) } };
+    const section = sectionOf(result, changed.section);
+    if (changed.level <= level && changed.isOpen(section, result))
+      result = withFields(result, changed.section.split('.'), valuesOf(changed, section));
   }
   return result as T;
 }
@@ -82,8 +97,17 @@ function mapPools<T>(document: T, change: (pool: Fields) => unknown): T {
   return { ...document, pools: document['pools'].map((pool: unknown) => (isObject(pool) ? change(pool) : pool)) };
 }
 
-const sectionOf = (pool: unknown, name: ChangedDefault['section']): Fields =>
-  isObject(pool) && isObject(pool[name]) ? pool[name] : {};
+function sectionOf(pool: unknown, path: ChangedDefault['section']): Fields {
+  const section = path.split('.').reduce((parent, name) => (isObject(parent) ? parent[name] : undefined), pool);
+  return isObject(section) ? section : {};
+}
+
+/** Sets fields of the object at `path`, which is created if it is missing. */
+function withFields(parent: Fields, [name, ...rest]: readonly string[], values: Fields): Fields {
+  if (name === undefined) return { ...parent, ...values };
+  const { [name]: child = {} } = parent;
+  return isObject(child) ? { ...parent, [name]: withFields(child, rest, values) } : parent;
+}
 
 interface PoolContext {
   readonly level: number;
@@ -146,10 +170,10 @@ export function defaultsUpdater(file: unknown, base: unknown, level: number): <T
     for (const { level: since, section, isOpen, previous } of CHANGED_DEFAULTS) {
       const hasPrevious = (other: unknown): boolean =>
         Object.entries(previous).every(([field, value]) => String(sectionOf(other, section)[field]) === String(value));
-      if (since > level || !given.has(name) || !isOpen(sectionOf(given.get(name), section))) continue;
+      if (since > level || !given.has(name) || !isOpen(sectionOf(given.get(name), section), given.get(name))) continue;
       if (!hasPrevious(pool) || !hasPrevious(original.get(name))) continue;
       const current = Object.entries(sectionOf(filled.get(name), section)).filter(([field]) => field in previous);
-      result = { ...result, [section]: { ...sectionOf(pool, section), ...Object.fromEntries(current) } };
+      result = withFields(result, section.split('.'), Object.fromEntries(current));
     }
     return result;
   };

@@ -3,6 +3,7 @@ import { LEVEL_OF } from '../../feature-levels.ts';
 import { RESERVED_HEADERS } from '../../http/index.ts';
 import { isSocketAddress, parseAddress, socketAddressError } from '../../net/index.ts';
 import { type ErrorCollector, fieldPath } from '../language/check.ts';
+import { TTL_MIN_MS } from './affinity.ts';
 import { checkDiscover } from './discover.ts';
 import type { BackendConfig, PoolConfig } from './pool.ts';
 import { checkCertificateName, type RelationContext } from '../language/relation-context.ts';
@@ -75,6 +76,12 @@ function checkAffinity({ affinity }: PoolConfig, path: string, errors: ErrorColl
   } else if (affinity.type === 'header-learn' && UNTAGGABLE_HEADERS.has(affinity.name.toLowerCase())) {
     errors.add(at, `must not be ${affinity.name}: name the header that has the session's ID, or use cookie-learn`);
   }
+  const isUnlimited = affinity.type === 'cookie' && affinity.ttlMs === 0;
+  if (affinity.ttlMs < TTL_MIN_MS && !isUnlimited && !errors.has(`${path}.affinity.ttlMs`))
+    errors.add(
+      `${path}.affinity.ttlMs`,
+      `is ${affinity.ttlMs}; must be at least ${TTL_MIN_MS}, or 0 for the type cookie`,
+    );
   checkCookie(affinity, `${path}.affinity.cookie`, errors);
 }
 

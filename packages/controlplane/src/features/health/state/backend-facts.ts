@@ -29,6 +29,12 @@ export function shedsSessions({ backends, pools }: ReadonlyState, key: string): 
   return row?.discovered?.isExiting === true && pools.get(row.pool)?.affinity?.strict === false;
 }
 
+/** True if the checks of a backend have failed because nothing listened on its port. It has no part in the replicated state. */
+export function refusesChecks({ observations }: ReadonlyState, key: string): boolean {
+  const failed = (observations.get(key) ?? []).filter(({ ok }) => !ok);
+  return failed.length > 0 && failed.every(({ detail }) => detail === 'connection refused');
+}
+
 /** Each node decides for itself whether a Unix socket is down, and passes that to its proxy threads in the overlay. */
 export function routedVerdict({ verdict, joining, failure, outage }: VerdictRow, isSocket = false): RoutedVerdict {
   if (verdict === 'unknown') return joining ?? verdict;

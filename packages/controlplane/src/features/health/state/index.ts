@@ -12,7 +12,14 @@ import { reviewBackend } from './verdict-review.ts';
 import { dropReplaced, rebuildHealth, reviewVoters } from './voting.ts';
 
 export { isReturningMaster } from './admission.ts';
-export { backendFacts, replicatedFacts, routedVerdict, servedVerdict, shedsSessions } from './backend-facts.ts';
+export {
+  backendFacts,
+  refusesChecks,
+  replicatedFacts,
+  routedVerdict,
+  servedVerdict,
+  shedsSessions,
+} from './backend-facts.ts';
 export { machineAddress, machineOf, reviewOutages } from './machines.ts';
 export { dropObservations, forgetObserver, recordHeartbeat } from './observations.ts';
 export { observersOf } from './observer-sets.ts';
