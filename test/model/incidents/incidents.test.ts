@@ -34,6 +34,25 @@ test.each(LIMITS)('%s loses at most %f percent, and much more with a plain pool 
   expect(meanLostPercent(plain)).toBeGreaterThan(1.5 * limit);
 });
 
+/** The checks of a pool that has just started or recovered excuse timeouts most readily. */
+const CHECKED = { ...UNIFORM, checkedMs: 10_000 };
+/** The losses vary by a tenth between seeds, so these comparisons use fixed ones. */
+const FIXED_SEEDS = [1, 2, 3, 4, 5, 6];
+
+test.each(['crawler', 'spread-crawler'] as const)(
+  'with health checks and %s, loses no more than a plain pool',
+  (name) => {
+    const { adaptive, plain } = compare(CHECKED, INCIDENTS[name], FIXED_SEEDS);
+    expect(meanLostPercent(adaptive)).toBeLessThan(1.04 * meanLostPercent(plain));
+  },
+);
+
+test('keeps overloaded servers up while their clients wait, which a plain pool does not', () => {
+  const { adaptive, plain } = compare({ ...CHECKED, timeoutMs: 30_000 }, INCIDENTS.surge, [1, 2]);
+  expect(meanLostPercent(adaptive)).toBe(0);
+  expect(meanLostPercent(plain)).toBeGreaterThan(10);
+});
+
 /** A short run plays each incident on two sites, and all incidents together cover all sites. */
 const SITES_COUNT = 24;
 const seen = { avoidedCount: 0, overloadedCount: 0, avoidedWithSessionsCount: 0 };

@@ -88,6 +88,9 @@ class Simulation {
     agenda.at(BEGIN_MS, () => this.#begin());
     agenda.at(this.#endMs, () => this.#servers.forEach((server) => server.recover()));
     this.#scheduleVisits();
+    const { checkedMs } = this.#site;
+    if (checkedMs !== null)
+      agenda.at(BEGIN_MS - checkedMs, () => this.#cluster.startChecks(this.#servers, seededRandom(this.#seed + 1)));
     agenda.runUntil(this.#endMs + AFTER_MS + PATIENT_MS + HANG_MS);
     const { lostCount, duringCount, repeatedCount, movedCount } = this.#totals;
     const [tallies, counts, events] = [this.#tallies, this.#counts, this.#cluster.events];

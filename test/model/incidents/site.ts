@@ -47,6 +47,11 @@ export interface Site {
   readonly assetsBypass: boolean;
   /** True if logins live on one server, and the pool has cookie affinity. */
   readonly hasSessions: boolean;
+  /**
+   * For how long before the incident the servers have passed the default health checks, which wait for a worker. If null,
+   * there are no checks, and no server is ever marked down.
+   */
+  readonly checkedMs: number | null;
   /** The part of the visitors who share one address. */
   readonly officeRatio: number;
   readonly pool: Partial<PoolSpec>;
@@ -65,6 +70,7 @@ export const UNIFORM: Site = {
   mix: { page: 48, cart: 22, report: 10, post: 20 },
   assetsBypass: false,
   hasSessions: false,
+  checkedMs: null,
   officeRatio: 0,
   pool: {},
 };
@@ -100,6 +106,7 @@ export function mixedSite(seed: number): Site {
     },
     assetsBypass: random() < 0.6,
     hasSessions: random() < 0.4,
+    checkedMs: null,
     officeRatio: oneOf(0, 0.3, 0.7),
     pool: { algorithm: oneOf('round-robin', 'round-robin', 'least-connections') },
     contention: oneOf(null, null, null, 'database', 'batches'),

@@ -5,6 +5,7 @@ export { step, SETUP_COMMANDS } from '../state-machine/testing/arbitrary.ts';
 export { TEST_PINS_MAX_COUNT, TestLog } from '../state-machine/testing/log.ts';
 export * from './control-cluster.ts';
 export * from './dereference.ts';
+export * from './model-health.ts';
 export * from './probe-once.ts';
 export * from './proxy-thread.ts';
 export * from './simulated-control.ts';

@@ -1,5 +1,12 @@
 /** One proxy thread's view of an adaptive pool: its state, and the requests that wait in its queue or for a response. */
-import { allocateConditions, type BackendEvent, ConditionTable, hash32, sharedClockMs } from '@flotilla/shared';
+import {
+  allocateConditions,
+  type BackendEvent,
+  CONDITION,
+  ConditionTable,
+  hash32,
+  sharedClockMs,
+} from '@flotilla/shared';
 import type { DataplaneContext } from '../base/context.ts';
 import type { Timer } from '../base/timers.ts';
 import type { Backend, Pool } from '../routing/table.ts';
@@ -195,6 +202,9 @@ export class AdaptivePool implements AvoidanceHost {
     if (isFirst) table[cell + POOL.firstGaveUpMs] = nowMs;
     approach(table, cell + POOL.timeoutMs, ageMs, isFirst ? 1 : SMOOTHING_RATIO);
     table[cell + POOL.gaveUpMs] = nowMs;
+    // A backend whose requests are all abandoned sends no further response that could withdraw its excuse.
+    if (isFirst && !this.excusesLateChecks)
+      for (const { runtime } of this.pool.backends) runtime.record.set(CONDITION.respondedMs, 0);
   }
 
   // ---- backends ----

@@ -20,6 +20,7 @@ import type { QueuedRequest } from '../upstream/queue-lane.ts';
 import { Selector } from '../upstream/selector.ts';
 import { routingSnapshot } from './snapshots.ts';
 
+const REFUSAL_MS = 100;
 const AFFINITY_KEY = 'a key of the simulation';
 
 export interface ModelThreadOptions {
@@ -91,7 +92,11 @@ export class ModelThread {
   /** Returns a function with which the client leaves. */
   request(client: ModelClient): () => void {
     const request = new ModelRequest(this.#surroundings, client);
-    request.start(this.#pool);
+    if (request.start(this.#pool) === null) {
+      // A client that repeats its request at once would otherwise keep the virtual time from advancing.
+      this.#surroundings.context.timers.after(REFUSAL_MS, () => client.done(503));
+      return () => {};
+    }
     request.countRequest();
     request.attempt();
     return () => request.leave();
@@ -179,7 +184,8 @@ class ModelRequest extends Selector implements RequestFacts, QueuedRequest {
   }
 
   leaveQueue(): void {
-    this.attempt();
+    if (this.backend === null) this.fail();
+    else this.attempt();
   }
 
   fail(): void {

@@ -20,8 +20,11 @@ export interface LateMemory {
 export interface WeighedResult extends ProbeResult {
   /** See `ObservationInput.isLate`. */
   readonly isLate?: true;
-  /** Set for a late pass during which no response arrived. The backend may have just hung, so it is checked again soon. */
-  readonly isDoubtful?: true;
+  /**
+   * Set for a timeout that counts as a pass. The excuse may end at any time, and the backend must then go down as soon as
+   * it would have without it. So the check is repeated early, and counts toward `unhealthyAfter`.
+   */
+  readonly isExcused?: true;
 }
 
 /**
@@ -53,7 +56,7 @@ export function weighLateness(
   memory.hasOtherFailure = false;
   memory.lateChecksCount = healthyAfter + RECOVERY_MARGIN_COUNT;
   const detail = `${result.detail}, but it serves requests`;
-  return { ...result, ok: true, detail, isLate: true, ...(quietMs > timeoutMs && { isDoubtful: true }) };
+  return { ...result, ok: true, detail, isLate: true, isExcused: true };
 }
 
 /**

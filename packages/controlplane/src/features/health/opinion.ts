@@ -24,7 +24,7 @@ export interface OpinionMemory extends RoleMemory {
   isStale: boolean;
   /** The `detail` last passed to `onOpinion`. */
   reportedDetail: string;
-  /** Number of consecutive results that contradict the opinion. */
+  /** Number of consecutive results that contradict the opinion, or would without an excuse. */
   streak: number;
   /** Number of consecutive results that agree with the opinion, but have another kind of failure. */
   kindStreak: number;
@@ -83,7 +83,7 @@ export function updateOpinion(memory: OpinionMemory, result: WeighedResult, code
   if (hasNewKind) memory.kindStreak = 0;
   const opinion = opinionOf(memory, result, code, memory.kindStreak > 0 ? before?.failure : kind);
 
-  memory.streak = contradicts ? memory.streak + 1 : 0;
+  memory.streak = contradicts || result.isExcused === true ? memory.streak + 1 : 0;
   const needed = ok ? healthyAfter : health.unhealthyAfter;
   const decided = before === null || (contradicts ? memory.streak >= needed : memory.isStale);
   if (decided || !contradicts) memory.opinion = opinion;
@@ -94,7 +94,7 @@ export function updateOpinion(memory: OpinionMemory, result: WeighedResult, code
   }
 
   const isFailureUnconfirmed = contradicts ? !decided : memory.kindStreak > 0;
-  const isSoft = ok ? result.isDoubtful === true && !contradicts : isFailureUnconfirmed;
+  const isSoft = ok ? result.isExcused === true && !contradicts : isFailureUnconfirmed;
   // Report a new failure reason only after it occurs twice in a row, so that alternating reasons cause no reports.
   const hasNewReason = !ok && before?.detail === detail && detail !== memory.reportedDetail;
   const isNewPass = ok && !contradicts && detail !== memory.reportedDetail;

@@ -62,7 +62,7 @@ interface TargetState extends OpinionMemory, LateMemory {
   cancel: (() => void) | null;
 }
 
-const SOFT_INTERVAL_RATIO = 0.2;
+export const SOFT_INTERVAL_RATIO = 0.2;
 const STARTING_RETRY_MS = 200;
 /** More probes than this are spread out, so that they do not reach the backends in bursts. */
 const ALIGNED_PROBES_MAX_COUNT = 16;
