@@ -127,7 +127,7 @@ describe.each(KINDS)('a session by $type over $protocol', (kind) => {
     ['is in maintenance', { home: { ...down(0), state: 'maintenance' } }],
     ['has not passed its checks long after a restart', { home: down(60_000, true) }],
     ['was down long before an outage of the others', { home: down(100_000), peer: back(20_000, 5_000) }],
-    ['is still away 30 s after the end of an outage', { home: down(60_000), peer: back(60_000, 30_000) }],
+    ['is still away 30 s after the end of an outage', { home: down(60_000), peer: back(60_000, 31_000) }],
   ] as const)('moves at once and for good if its server %s', async (_, changes) => {
     const site = await startSite(kind);
     site.set(changes);

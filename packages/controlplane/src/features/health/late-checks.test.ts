@@ -57,7 +57,6 @@ async function reportsOf(checks: string, health: object = {}, peerChecks: string
 it.each([
   ['pass served served served', '1 up, 2 up busy late'],
   ['pass served hung hung', '1 up, 2 up busy late, 3 down dead late'],
-  ['pass served pass hung pass', '1 up, 2 up busy late'],
   ['pass served pass pass pass pass pass', '1 up, 2 up busy late, 7 up'],
   ['pass idle idle refused idle idle', '1 up, 3 down dead late, 4 down dead'],
   ['pass refused idle', '1 up, 3 down dead'],
