@@ -30,6 +30,8 @@ interface Session extends Client {
   home: { readonly backend: Backend; readonly nodes: Set<ModelNode>; readonly isContested: boolean } | null;
   /** The backends that nodes have used without a quorum. Such a move may replace the cluster's pin when they return. */
   readonly unmerged: Map<ModelNode, Set<string>>;
+  /** True if a node has lent the session during the current check. It may yet return, so the nodes need not agree. */
+  isLent?: boolean;
 }
 
 export class Scenario {
@@ -174,8 +176,9 @@ export class Scenario {
         throw new Error(`${id} has another digest at index ${appliedCount}`);
     for (const session of this.#sessions) {
       this.#releaseIfDisplaced(session);
+      session.isLent = false;
       const chosen = new Map(world.serving.map((node) => [node, this.#checkNode(node, session)]));
-      this.#checkAgreement(session, chosen);
+      if (!session.isLent) this.#checkAgreement(session, chosen);
     }
     for (const node of world.serving) this.#noteSituations(node);
     await world.time.advance(50);
@@ -185,6 +188,7 @@ export class Scenario {
   #checkNode(node: ModelNode, session: Session): Backend | undefined {
     const { mayTry, mayRespond, mustRespond } = expectation(this.#world, node);
     const responses = [0, 1, 0].map((thread) => this.#request(session, node, thread));
+    session.isLent ||= responses.some(({ isLent }) => isLent);
     if (!mustRespond) return undefined;
     for (const { backend, attempts } of responses) {
       if (backend !== null && mayRespond.has(backend) && attempts.every((id) => mayTry.has(id))) continue;

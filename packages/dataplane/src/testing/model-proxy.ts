@@ -1,5 +1,6 @@
 /** A proxy thread without sockets, for model tests: the routing table, affinity and pins, with simulated backends. */
 import type { BackendSpec, ControlToProxy, ProxyToControl } from '@flotilla/shared';
+import { absenceOf } from '../affinity/absence.ts';
 import { Affinity } from '../affinity/affinity.ts';
 import { SharedPinTable } from '../affinity/shared-pin-table.ts';
 import { CurrentTable } from '../routing/current-table.ts';
@@ -24,6 +25,8 @@ export interface ModelResponse {
   readonly attempts: readonly string[];
   /** The name and value of the cookie that the response sets, or ''. */
   readonly cookie: string;
+  /** True if the session keeps a backend that is away, because all backends have had an outage. */
+  readonly isLent: boolean;
 }
 
 export class ModelProxy {
@@ -63,6 +66,9 @@ export class ModelProxy {
     const pick = { clientIp, path: '/', query: '', header: (field: string) => headers[field], tried };
     const session = { pick, isSecure: false, affinityKey: settings.affinityKey };
     while (pool?.spec.affinity) {
+      const home = pool.backend(this.#affinity.sessionIn(pool, pool.spec.affinity, session).backendId ?? '');
+      const moment = { nowMs: performance.now(), logNowMs: this.#routing.table().logNowMs() };
+      const isLent = home !== null && absenceOf(pool, home, moment)?.outage === 'ending';
       const { backend, setCookie } = this.#affinity.choose(pool, pool.spec.affinity, session);
       if (backend === null) break;
       const { id } = backend;
@@ -72,11 +78,11 @@ export class ModelProxy {
       if (response !== null) {
         this.#record(backend, response.status === 200 ? 'success' : 'server-error');
         if (response.setCookie !== '') this.#affinity.learn(pool, backend, [response.setCookie]);
-        return { backend: id, attempts, cookie: /^([^;]+)/.exec(setCookie)?.[1] ?? response.setCookie };
+        return { backend: id, attempts, cookie: /^([^;]+)/.exec(setCookie)?.[1] ?? response.setCookie, isLent };
       }
       tried.push(backend);
     }
-    return { backend: null, attempts, cookie: '' };
+    return { backend: null, attempts, cookie: '', isLent: false };
   }
 
   #record(backend: Backend, outcome: Outcome): void {
