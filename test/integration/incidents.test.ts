@@ -19,6 +19,7 @@ import { differences } from '../harness/incident-table.ts';
 const SITUATIONS = {
   'the application responds with 500': /^errors/,
   'the application of an office behind one address responds with 500': /^office/,
+  'a bot provokes errors, and is the only client': /^alone/,
   'the cache hides that the application responds with 500': /^cached/,
   'the application hangs': /^hang/,
   'all backends are dead': /^dead/,
@@ -35,7 +36,7 @@ const SITUATIONS = {
   'the name of the backends cannot be resolved': /^discovered/,
   'scanners try ports, handshakes and unknown hosts': /^(scanned|web|https)/,
   'one client exceeds a rate limit': /^limited/,
-  'one bot provokes errors on a quiet site': /^quiet/,
+  'one bot provokes errors while a visitor is served': /^quiet/,
   'one client fails while others keep their connections': /^streams/,
   'clients leave long polls': /^polls/,
   'a site is in maintenance': /^closed/,
@@ -123,7 +124,7 @@ function documentOf({ app, dead, restarted, dns, receiver }: Addresses, uploaded
   const login = (pool: string) => ({ filters: [{ type: 'forward-auth', pool, path: '/check' }] });
   const oidc = { type: 'oidc', issuer: `http://${dead}`, clientId: 'a', clientSecret: 'client', sessionSecret: 'key' };
   const routes = [
-    ...['errors', 'office', 'hang', 'quiet', 'streams', 'polls'].map((name) => route(name)),
+    ...['errors', 'office', 'alone', 'hang', 'quiet', 'streams', 'polls'].map((name) => route(name)),
     ...['dead', 'half', 'restarted', 'discovered', 'zero'].map((pool) => route(pool, { pool })),
     route('no-login', login('logins')),
     route('bad-login', login('app')),
@@ -205,13 +206,13 @@ function startClients(cluster: Cluster, ca: string): void {
       .on('error', () => undefined)
       .resume()
       .end(text);
-  for (const name of ['quiet', 'scanned']) get(name, '/page', '127.0.1.1', 0);
   get('streams', '/events', '127.0.1.1', 0);
   const timer = setInterval(() => {
     const visitor = `127.0.1.${1 + (++turn % 7)}`;
     for (const name of [...VISITED_HOSTS, ...TLS_HOSTS.filter((other) => other !== 'scanned')])
       get(name, '/page', visitor);
-    for (const name of ['quiet', 'streams']) get(name, '/%00', BOT);
+    if (turn % 5 === 0) for (const name of ['quiet', 'scanned']) get(name, '/page', '127.0.1.1');
+    for (const name of ['alone', 'quiet', 'streams']) get(name, '/%00', BOT);
     get('office', `/wiki/${String.fromCodePoint(97 + (turn % 26))}`, '127.0.1.1');
     if (turn % cluster.nodes.length === 0) get('cached', '/stored', visitor);
     get('limited', '/page', BOT);
@@ -282,5 +283,6 @@ it('announces each incident of a site as the manual says, and wakes nobody for a
     error: null,
   });
   expect(heartbeatsCount).toBe(2);
+  expect(JSON.stringify(announced)).not.toMatch(/\/(wiki|page|stored)/);
   expect(announced.find(({ id }) => id === 'site-failing:errors.test')?.summary).toMatch(/seen on n1, n2, n3/);
 });

@@ -1,7 +1,16 @@
 /** Tests the kinds of requests, and the bounded list of failures. */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { addFailures, type Failures, familiesOf, requestKind } from './evidence.ts';
+import {
+  addFailures,
+  type Failures,
+  familiesOf,
+  groupKind,
+  poolOfKind,
+  requestKind,
+  sortOf,
+  withoutPath,
+} from './evidence.ts';
 
 it.each([
   ['GET', '/orders/7f3?sig=secret', false, 'GET /orders/*?', 'GET /orders/**,GET **'],
@@ -11,6 +20,13 @@ it.each([
 ])('names the kind of %s %s', (...row) => {
   const [method, target, isUpgrade, kind, family] = row;
   expect([requestKind(method, target, isUpgrade), familiesOf(kind).join()]).toEqual([kind, family]);
+});
+
+it('hides the path of a group, and keeps its pool', () => {
+  const stored = withoutPath(groupKind('GET /reset/secret with login', 'shop'));
+  expect(stored).toMatch(/^#[\da-f]+ in pool shop$/);
+  expect([withoutPath(stored), poolOfKind(stored), sortOf(stored)]).toEqual([stored, 'shop', 'group']);
+  expect(withoutPath('pool shop')).toBe('pool shop');
 });
 
 it('loses no failure and keeps the worst client, however many clients fail', () => {

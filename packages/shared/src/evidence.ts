@@ -1,18 +1,14 @@
 /**
- * What the end of a request shows. It speaks only for the layer that it has reached: a cache hit shows that TLS and the
- * filters work, but nothing about the backend. The proxy decides this once, and guards and problems read the result.
+ * What has failed on a site, and what must work again. The responses of pools come from the table in `responses`. This adds
+ * what that table lacks: failures of filters, files, streams and handshakes.
  *
- * A *kind* names what has failed or worked, such as `POST /cart`, `pool shop` or `certificate https/shop.example.com`.
+ * A *kind* names what has failed or worked, such as `pool shop`, `POST /cart in pool shop` or `certificate https/shop.example.com`.
  */
+import { hash32 } from './balancing/hash.ts';
 import { isOutcomeName, type OutcomeName, OUTCOMES } from './outcomes.ts';
 
 /** An outcome, or a handshake that failed with or without a known fault of the certificate. */
 export type FailureReason = OutcomeName | 'certificate-rejected' | 'handshake-failed';
-
-export function failedLayer(reason: FailureReason): 'tls' | 'filters' | 'backend' {
-  if (!isOutcomeName(reason)) return 'tls';
-  return OUTCOMES[reason].phase === 'request' ? 'filters' : 'backend';
-}
 
 /** True if the request failed before a backend could read it, so that its content cannot be the cause. */
 export const failsAnyRequest = (reason: FailureReason): boolean =>
@@ -34,18 +30,26 @@ export interface Failures {
   /** True if the cache has served an old response instead. */
   readonly isHidden: boolean;
   readonly count: number;
-  /** A sample. */
+  /** A sample of the pools, routes or certificates that have failed. */
   readonly kinds: readonly string[];
 }
 
 export interface Evidence {
   readonly failures: Failures[];
+  /** Some of the clients that were served. */
+  readonly served: string[];
   /** Those of the awaited kinds that have worked. */
   readonly worked: string[];
 }
 
 const FAILURES_MAX_COUNT = 16;
 const KINDS_MAX_COUNT = 12;
+/** Two clients show that any one client is not the only one. */
+export const SERVED_MAX_COUNT = 2;
+
+export function addServed(list: string[], client: string): void {
+  if (list.length < SERVED_MAX_COUNT && !list.includes(client)) list.push(client);
+}
 
 /** Adds to a bounded list. If it is full, the client with the fewest failures loses its name, but no failure is lost. */
 export function addFailures(list: Failures[], added: Failures): void {
@@ -70,12 +74,28 @@ export function addFailures(list: Failures[], added: Failures): void {
 
 /** Any success of a backend, or of a route that has none. */
 export const ANY_REQUEST = 'any request';
+/** Clients have been served over TLS. */
 export const ANY_CLIENT = 'client *';
 
 export const poolKind = (pool: string): string => `pool ${pool}`;
-export const clientKind = (address: string): string => `client ${address}`;
+export const routeKind = (routeId: string): string => `route ${routeId}`;
+export const groupKind = (group: string, pool: string): string => `${group} in ${poolKind(pool)}`;
 export const certificateKind = (listener: string, serverName: string): string =>
   `certificate ${listener}/${serverName}`;
+
+/** Returns '' unless the kind is that of a pool, or of a group in a pool. */
+export const poolOfKind = (kind: string): string => /(?:^| in )pool (\S+)$/.exec(kind)?.[1] ?? '';
+
+/** Returns `pool`, `route`, `certificate`, `client`, `any` or `group`. A success of one sort says nothing about the others. */
+export const sortOf = (kind: string): string => /^(pool|route|certificate|client|any) /.exec(kind)?.[1] ?? 'group';
+
+/** Replaces the name of a group by its hash, for the log and for notifications, because a path can contain a token. */
+export function withoutPath(kind: string): string {
+  if (sortOf(kind) !== 'group' || kind.startsWith('#')) return kind;
+  return groupKind(`#${(hash32(kind, 0) >>> 0).toString(16)}`, poolOfKind(kind));
+}
+
+// ---- paths ----
 
 const PATH_MAX_CHARS = 100;
 const PATH_MAX_SEGMENTS_COUNT = 8;
@@ -112,6 +132,3 @@ export function familiesOf(kind: string): string[] {
   const extension = EXTENSION.exec(path)?.[0] ?? '';
   return [`${word} ${path.slice(0, path.lastIndexOf('/'))}/**${extension}`, `${word} **${extension}`];
 }
-
-/** Returns `pool`, `certificate`, `client` or `request`. A success of one of them says nothing about the others. */
-export const sortOf = (kind: string): string => /^(pool|certificate|client) /.exec(kind)?.[1] ?? 'request';

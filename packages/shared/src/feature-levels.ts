@@ -149,6 +149,7 @@ export const FEATURE_LEVELS = [
     version: '0.10.0',
     commit: null,
     features: {
+      appAlerts: 'Apps have `alerts`.',
       loginDecisions: 'A new or changed `jwt` or `oidc` filter must state whom it admits.',
       tlsFromSecret: 'A node with `tlsFromSecret` refuses connections without TLS.',
       publicRoutes: 'Routes and apps have `public`, without which a write that opens a protected path is refused.',

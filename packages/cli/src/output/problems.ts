@@ -6,6 +6,7 @@ import { duration } from './render.ts';
 import { colors } from './terminal.ts';
 import { localTime } from './time.ts';
 
+const AWAITED_MAX_COUNT = 3;
 const PAINTS = { critical: colors.red, warning: colors.yellow, planned: colors.dim, info: colors.dim };
 
 export const paintSeverity = (severity: JournalEntry['severity'], text: string): string => PAINTS[severity](text);
@@ -23,6 +24,7 @@ export function problemText(
   return [
     paintSeverity(severity, oneLine(`${severity}: ${summary}`)),
     `  ${oneLine(effect)}`,
+    ...awaitedLine(problem),
     ...related
       .slice(0, relatedMaxCount)
       .map((other) => `  related: ${oneLine(other.summary)} ${colors.dim(oneLine(`(${other.code})`))}`),
@@ -30,6 +32,12 @@ export function problemText(
     `  ${colors.dim(oneLine(`${code}, since ${localTime(since)} (${age})`))}`,
     ...commands.values().map((command) => `  ${colors.bold('next:')} ${oneLine(command)}`),
   ].join('\n');
+}
+
+/** Names some of the requests with which an operator can show a repair. A later leader knows only their hashes. */
+function awaitedLine({ awaits = [] }: Problem): string[] {
+  const requests = awaits.filter((kind) => /^[A-Z]/.test(kind)).map((kind) => kind.replace(/ in pool \S+$/, ''));
+  return requests.length === 0 ? [] : [`  waits for: ${oneLine(requests.slice(0, AWAITED_MAX_COUNT).join(', or '))}`];
 }
 
 /** Returns why problems may be missing from the list, or null if it is complete. */

@@ -106,6 +106,8 @@ export interface Accepted {
 export interface Served {
   readonly route: RouteTable;
   readonly startedMs: number;
+  /** The address of its client, or the network in IPv6. */
+  client(): string;
   /** What it shows to work. */
   kinds(): string[];
 }

@@ -47,9 +47,11 @@ function countEvidence(evidence: EvidenceRecorder, route: RouteTable, stream: En
   const { outcome, client, pool, backend, bytesOut } = stream;
   // Many servers end a connection that they have served with a reset.
   const hasFailed = OUTCOMES[outcome].isFailure && !(outcome === 'stream-reset' && bytesOut > 0);
-  if (hasFailed) evidence.failed(route, { outcome, client: clientNetwork(client), pool });
-  else if (backend !== '' && evidence.awaits(route) !== undefined)
-    evidence.worked(countersOf(route).id, [ANY_REQUEST, poolKind(pool)]);
+  if (hasFailed) evidence.failed(route, { outcome, client: clientNetwork(client), kind: poolKind(pool) });
+  if (hasFailed || backend === '' || evidence.awaits(route) === undefined) return;
+  const { id } = countersOf(route);
+  evidence.served(id, clientNetwork(client));
+  evidence.worked(id, [ANY_REQUEST, poolKind(pool)]);
 }
 
 /** Handles a connection or datagram that never became a stream. Only a failure is logged. */

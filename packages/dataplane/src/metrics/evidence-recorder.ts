@@ -1,26 +1,16 @@
-/** Collects what has failed on the routes of a listener since the previous report, and what has worked again. */
-import {
-  addFailures,
-  type Evidence,
-  failedLayer,
-  failsAnyRequest,
-  familiesOf,
-  isSiteFailure,
-  type OutcomeName,
-  poolKind,
-} from '@flotilla/shared';
+/**
+ * Collects the failures on the routes of a listener that the table of responses lacks, and what has worked on the routes
+ * of suspect sites, since the previous report.
+ */
+import { addFailures, addServed, type Evidence, isSiteFailure, type OutcomeName } from '@flotilla/shared';
 import { type CountedRoute, countersOf } from './route-counters.ts';
-
-const WORKED_MAX_COUNT = 32;
 
 export interface Failure {
   readonly outcome: OutcomeName;
   /** Its address, or its network in IPv6. */
   readonly client: string;
-  readonly pool: string;
-  /** Streams have none. */
-  readonly kind?: string;
-  readonly isHidden?: boolean;
+  /** What must work again. */
+  readonly kind: string;
 }
 
 export class EvidenceRecorder {
@@ -28,28 +18,26 @@ export class EvidenceRecorder {
   awaited: ReadonlyMap<string, readonly string[]> = new Map();
   readonly #routes = new Map<string, Evidence>();
 
-  failed(route: CountedRoute, { outcome: reason, client, pool, kind, isHidden = false }: Failure): void {
+  failed(route: CountedRoute, { outcome: reason, client, kind }: Failure): void {
     if (!isSiteFailure(reason)) return;
-    const isOfPool = kind === undefined || (failedLayer(reason) === 'backend' && failsAnyRequest(reason));
-    const kinds = isOfPool ? [poolKind(pool)] : [kind];
     const counters = countersOf(route);
     counters.failedMs = performance.now();
-    const { failures } = this.#of(counters.id);
-    addFailures(failures, { reason, client, isHidden, count: 1, kinds });
+    addFailures(this.#of(counters.id).failures, { reason, client, isHidden: false, count: 1, kinds: [kind] });
   }
 
-  /** Returns undefined unless the route has a problem. */
+  /** Returns undefined unless the route's site has a problem, or may get one. */
   awaits(route: CountedRoute): readonly string[] | undefined {
     return this.awaited.size === 0 ? undefined : this.awaited.get(countersOf(route).id);
   }
 
+  served(routeId: string, client: string): void {
+    addServed(this.#of(routeId).served, client);
+  }
+
   worked(routeId: string, kinds: readonly string[]): void {
     const awaited = this.awaited.get(routeId) ?? [];
-    for (const kind of kinds.filter((each) => [each, ...familiesOf(each)].some((name) => awaited.includes(name)))) {
-      const { worked } = this.#of(routeId);
-      const hasRoom = worked.length < WORKED_MAX_COUNT || awaited.includes(kind);
-      if (hasRoom && !worked.includes(kind)) worked.push(kind);
-    }
+    const { worked } = this.#of(routeId);
+    for (const kind of kinds) if (awaited.includes(kind) && !worked.includes(kind)) worked.push(kind);
   }
 
   /** Returns the evidence by `listener/route ID`, and forgets it. */
@@ -60,6 +48,6 @@ export class EvidenceRecorder {
   }
 
   #of(routeId: string): Evidence {
-    return this.#routes.getOrInsertComputed(routeId, () => ({ failures: [], worked: [] }));
+    return this.#routes.getOrInsertComputed(routeId, () => ({ failures: [], served: [], worked: [] }));
   }
 }

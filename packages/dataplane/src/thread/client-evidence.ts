@@ -53,6 +53,7 @@ export class ClientEvidence {
       listener.connections.forEachServed((served) => {
         if (evidence.awaits(served.route) === undefined) return;
         const { id, failedMs } = countersOf(served.route);
+        evidence.served(id, served.client());
         if (served.startedMs > Math.min(sinceMs, failedMs)) evidence.worked(id, served.kinds());
       });
     }

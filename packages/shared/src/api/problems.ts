@@ -18,7 +18,11 @@ const problemFields = {
   effect: string('What clients get.'),
   next: string('The command to type next.'),
   causeId: nullable(string(), 'The `id` of the problem that explains or includes this one.'),
-  awaits: Type.Optional(strings('For a failing site: what has failed and must work again, such as `POST /cart`.')),
+  awaits: Type.Optional(
+    strings(
+      'For a failing site: what has failed and must work again, such as `POST /cart in pool shop`. Notifications, and a later leader, have a hash instead of the method and path.',
+    ),
+  ),
 };
 
 export const PROBLEM_RESPONSES = {

@@ -4,6 +4,7 @@
  */
 // The state machine must not import `runtime`, which exports this pure function too.
 export { certificateFacts } from '../certificate-facts.ts';
+export * from './alerts.ts';
 export * from './certificate-names.ts';
 export * from './client-ports.ts';
 export * from './cluster-part.ts';

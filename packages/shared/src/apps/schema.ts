@@ -18,6 +18,7 @@ import {
   validateItem,
   withDefault,
 } from '../schema/index.ts';
+import { AlertsSchema, type AppAlerts } from './alerts.ts';
 import type { Acme, Certificate, Filter, Listener, Pool, Route } from './document.ts';
 import { canonicalHost } from './hosts.ts';
 import { type AppProbe, probeErrors, ProbesSchema } from './probes.ts';
@@ -70,6 +71,7 @@ export const AppSchema = closed(
         'Orders a certificate for each host with these settings, even if its name is not public.',
       ),
     ),
+    alerts: AlertsSchema,
     plainHttp: withDefault(Type.Boolean({ description: 'If true, the app is served without HTTPS.' }), false),
     httpPort: withDefault(
       Type.Union([
@@ -108,6 +110,7 @@ export interface App extends Omit<Pool, 'name'> {
   readonly certificates?: readonly Certificate[];
   readonly certificate?: string | null;
   readonly acme?: Omit<Acme, 'domains'> | null;
+  readonly alerts?: AppAlerts;
   readonly plainHttp?: boolean;
   readonly httpPort?: number | null;
   readonly httpsPort?: number;

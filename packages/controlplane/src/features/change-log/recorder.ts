@@ -24,7 +24,11 @@ export class Recorder {
   }
 
   recordProblem(problem: Problem, endedAt: string | null): void {
-    if (problem.code === 'no-quorum') this.#quorumLoss = endedAt === null ? problem : null;
+    if (problem.code === 'no-quorum') {
+      // A lost quorum that no node could report is recorded again when the quorum is back.
+      if (endedAt === null && this.#quorumLoss !== null) return;
+      this.#quorumLoss = endedAt === null ? problem : null;
+    }
     this.#journal.add(entryOfProblem(problem, endedAt));
   }
 

@@ -35,6 +35,7 @@ export class OutageReporter {
   #unverified: Peers | null = null;
   #hasWorked = false;
   #isLoaded = false;
+  #isHandingOver = false;
   #saving = Promise.resolve();
 
   constructor(
@@ -81,6 +82,7 @@ export class OutageReporter {
     this.#hasWorked ||= isWorking;
     if (isWorking) this.close();
     if (isWorking && !this.#tracker.isActive && this.#outbox.length === 0) return;
+    if (this.#isHandingOver || (isWorking && this.#beginHandover())) return;
     const loss = isWorking ? null : this.#loss();
     // A node that does not work for another reason knows neither that the quorum is lost nor that it is back.
     const isKnown = isWorking || loss !== null;
@@ -96,6 +98,32 @@ export class OutageReporter {
   close(): void {
     this.#unverified?.close();
     this.#unverified = null;
+  }
+
+  /**
+   * If the network itself was down, each node has a message that it could not deliver. These go into the log once the quorum is
+   * back, where they become one message, whose end the leader reports. Returns false if there is no such message.
+   */
+  #beginHandover(): boolean {
+    const { host, options } = this.#member;
+    const { outage } = this.#tracker;
+    const row = this.#outbox.find(({ message }) => message.id === outage?.id);
+    if (outage === null || row === undefined || row.pending.length < configuredWebhooks(host.state).length)
+      return false;
+    const handOver = async (): Promise<void> => {
+      // An attempt that is under way may still succeed.
+      await this.courier.settled();
+      if (!this.#outbox.includes(row)) return;
+      await host.proposeOwn({ type: 'cluster.problems', lasting: [outage.problem], ended: [] });
+      this.#outbox = this.#outbox.filter((other) => other !== row);
+      this.#tracker.outage = null;
+      this.#save();
+    };
+    this.#isHandingOver = true;
+    void handOver()
+      .catch((error: unknown) => logFailure(options.log, error, 'cannot record the lost quorum'))
+      .finally(() => (this.#isHandingOver = false));
+    return true;
   }
 
   #loss(): Loss | null {

@@ -56,11 +56,11 @@ it('reports neither planned work nor short problems that are far apart', () => {
   for (let round = 0; round < 5; round++) expect([...run(8, [OVERLOAD]), ...run(25, [])]).toEqual([]);
 });
 
-it('records for the next leader what a problem waits for, without another message', () => {
+it('records for the next leader what a problem waits for, without its path and without another message', () => {
   const { run, log } = leader();
   expect(run(20, [{ ...SITE, awaits: ['pool api'] }])).toEqual(['+shop']);
-  expect(run(20, [{ ...SITE, awaits: ['POST /cart', 'pool api'] }])).toEqual([]);
-  expect(log.state.problems.get(SITE.id)?.awaits).toEqual(['POST /cart', 'pool api']);
+  expect(run(20, [{ ...SITE, awaits: ['POST /cart in pool api', 'pool api'] }])).toEqual([]);
+  expect(log.state.problems.get(SITE.id)?.awaits).toEqual([expect.stringMatching(/^#\w+ in pool api$/), 'pool api']);
 });
 
 it('reports a problem that has short gaps', () => {

@@ -1,5 +1,5 @@
 /** Bounds and cleans the texts of problems, which may quote clients and backends. */
-import type { Problem } from '@flotilla/shared';
+import { type Problem, withoutPath } from '@flotilla/shared';
 
 const FIELD_MAX_CHARS = 400;
 /** Control characters, line separators, and the characters that change the direction of text. */
@@ -23,6 +23,6 @@ export function plainProblem(problem: Problem): Problem {
     effect: plainLine(effect),
     next: plainLine(next),
     causeId: causeId === null ? null : plainLine(causeId),
-    ...(awaits && { awaits: awaits.map((kind) => plainLine(kind)) }),
+    ...(awaits && { awaits: awaits.map((kind) => plainLine(withoutPath(kind))) }),
   };
 }

@@ -2,6 +2,7 @@
 import {
   type ApiResponse,
   compareProblems,
+  isAboutTraffic,
   oneLine,
   type Problem,
   PROBLEM_SEVERITIES,
@@ -75,12 +76,15 @@ export interface Sources {
   readonly hasQuorum: boolean;
   /** The setting `mutedProblems`. Problems with one of these codes or ids get the severity `planned`. */
   readonly muted?: readonly string[] | undefined;
+  /** True if the app of this site has muted its alerts. */
+  readonly isMutedSite?: (site: string) => boolean;
   /** Returns the sites that use a pool. Its problems are muted if all of these are. */
   readonly sitesOf?: (pool: string) => readonly string[];
 }
 
 /** Returns one problem for each id, the worst first. */
-export function mergeProblems({ common, byNode, memberCount, hasQuorum, muted = [], sitesOf }: Sources): Problem[] {
+export function mergeProblems(sources: Sources): Problem[] {
+  const { common, byNode, memberCount, hasQuorum } = sources;
   const merged = new Map<string, Candidate>();
   const reports = [...byNode].sort(([a], [b]) => (a < b ? -1 : 1));
   const reported = reports.flatMap(([node, items]) => items.map((item) => ({ node, item })));
@@ -95,19 +99,23 @@ export function mergeProblems({ common, byNode, memberCount, hasQuorum, muted = 
     const other = merged.get(item.id);
     merged.set(item.id, other !== undefined && isWorse(other, item) ? other : item);
   }
-  const hasOnlyMutedSites = ({ code, subject }: Candidate): boolean => {
-    const sites = (muted.length > 0 && OF_POOL.test(code) && sitesOf?.(subject.split('/')[0] ?? '')) || [];
-    return sites.length > 0 && sites.every((site) => muted.includes(problemId('site-failing', site)));
-  };
   for (const [id, item] of merged)
-    if (muted.includes(id) || muted.includes(item.code) || hasOnlyMutedSites(item))
-      merged.set(id, { ...item, severity: 'planned', summary: `Muted: ${item.summary}` });
+    if (isMuted(item, sources)) merged.set(id, { ...item, severity: 'planned', summary: `Muted: ${item.summary}` });
   const causeOf = ({ causeIds }: Candidate): string | null =>
     causeIds.find((id) => (merged.get(id)?.severity ?? 'planned') !== 'planned') ?? null;
   return Array.from(merged.values(), (item) => {
     const { causeIds: _causeIds, seenOn: _seenOn, ...problem } = item;
     return { ...problem, next: hasQuorum ? problem.next : withoutQuorum(problem.next), causeId: causeOf(item) };
   }).sort(compareProblems);
+}
+
+function isMuted({ id, code, subject }: Candidate, { muted = [], isMutedSite, sitesOf }: Sources): boolean {
+  if (muted.includes(id) || muted.includes(code)) return true;
+  if (isAboutTraffic(code)) return isMutedSite?.(subject) === true;
+  const sites = (OF_POOL.test(code) && sitesOf?.(subject.split('/')[0] ?? '')) || [];
+  const isSiteMuted = (site: string): boolean =>
+    muted.includes(problemId('site-failing', site)) || isMutedSite?.(site) === true;
+  return sites.length > 0 && sites.every(isSiteMuted);
 }
 
 const isWorse = (a: Problem, b: Problem): boolean =>

@@ -1,7 +1,7 @@
 /**
  * Lists the current problems of the cluster, from the replicated state and from what each node finds. It has no
  * replicated state of its own, and needs no quorum.
- * @dependsOn configuration, deployments, health, locks
+ * @dependsOn apps, configuration, deployments, health, locks
  */
 import { type Problem, PROBLEM_CODES } from '@flotilla/shared';
 import { callerOf } from '../../api/exchange.ts';
@@ -15,7 +15,11 @@ import { type ProblemList, ProblemMonitor, UNKNOWN } from './problem-monitor.ts'
 
 declare module '../../node/member-hooks.ts' {
   interface MemberServices {
-    readonly problems: { list(): Pick<ProblemList, 'items' | 'isComplete' | 'omittedCount'> };
+    readonly problems: {
+      list(): Pick<ProblemList, 'items' | 'isComplete' | 'omittedCount'>;
+      /** Any node may report that the probes of a host had failed, and all pass again. That is evidence of a repair. */
+      noteProbesRecovered(site: string): void;
+    };
   }
 }
 

@@ -3,19 +3,25 @@ import {
   ANY_REQUEST,
   type AwaitedKinds,
   certificateKind,
+  type CountedResponse,
   type FailedHandshake,
-  failedLayer,
   type Failures,
+  failuresIn,
   isOutcomeName,
   OUTCOMES,
   poolKind,
+  poolOfKind,
   problemId,
+  ResponseTable,
   ROUTE_COUNT,
   ROUTE_COUNTS_LENGTH,
   type RouteCounts,
+  routeKind,
   sortOf,
 } from '@flotilla/shared';
 import type { RouteIndex, SiteRoute } from './route-index.ts';
+import { PROBES_RECOVERED } from './site-account.ts';
+import { shownBy } from './site-repair.ts';
 import { addTally, emptyTally, type Tally } from './tally.ts';
 
 export const SITES_MAX_COUNT = 1_000;
@@ -23,12 +29,16 @@ export const SITES_MAX_COUNT = 1_000;
 /** By site. */
 export type Tallies = readonly (readonly [site: string, tally: Tally])[];
 
+const hasFailed = ({ result }: CountedResponse): boolean => result === 'error' || result === 'unanswered';
+
 export class NodeTraffic {
   /** The sites with recent failures on any node, each with the kinds for which its problems wait. */
   watched: ReadonlyMap<string, readonly string[]> = new Map();
   readonly #nodeId: string;
   readonly #routes: () => RouteIndex;
   readonly #tallies = new Map<string, Tally>();
+  /** By site, and then by pool. */
+  readonly #tables = new Map<string, Map<string, ResponseTable>>();
 
   constructor(nodeId: string, routes: () => RouteIndex) {
     this.#nodeId = nodeId;
@@ -63,13 +73,21 @@ export class NodeTraffic {
     });
   }
 
-  addCounts({ keys, counts, evidence = [] }: RouteCounts): void {
-    for (const [key, { failures, worked }] of evidence) {
+  addProbesRecovered(site: string): void {
+    this.#add({ site }, { worked: [PROBES_RECOVERED] });
+  }
+
+  addCounts({ keys, counts, evidence = [], responses = [] }: RouteCounts): void {
+    this.#addResponses(responses.filter(({ hiddenBy }) => hiddenBy !== 'retry'));
+    for (const [key, { failures, worked, served }] of evidence) {
       const found = this.#routes().ofKey(key);
       if (found === undefined) continue;
-      const causeIds = failures.flatMap((row) => this.#causesOf(row, found));
-      const gone = worked.includes(ANY_REQUEST) ? this.#goneKinds(found.site) : [];
-      this.#add(found, { failures, worked: [...worked, ...gone], causeIds });
+      const routes = this.#routes().routesOf(found.site);
+      const causeIds = failures.flatMap((row) => this.#causesOf(row, found.pools));
+      // Files and fixed responses are served even if the application is down for its only client.
+      const speaksForSite = found.pools.length > 0 || routes.every(({ pools }) => pools.length === 0);
+      const gone = speaksForSite && worked.includes(ANY_REQUEST) ? this.#goneKinds(found.site, routes) : [];
+      this.#add(found, { failures, worked: [...worked, ...gone], served: speaksForSite ? served : [], causeIds });
     }
     if (this.watched.size + this.#tallies.size === 0) return;
     for (const [position, key] of keys.entries()) {
@@ -79,51 +97,84 @@ export class NodeTraffic {
       if (found === undefined) continue;
       // A stream that has reached no backend is not among the requests.
       const unconnected = found.isStream ? read('incomplete') : 0;
-      this.#add(found, {
-        requests: read('requests') + unconnected - (found.isPlainAndLocal ? read('redirects') : 0),
-        refused: found.isStream ? 0 : read('clientErrors'),
-        tested: found.pools.length > 0 ? read('tested') + unconnected : 0,
-      });
+      const requests = read('requests') + unconnected - (found.isPlainAndLocal ? read('redirects') : 0);
+      this.#add(found, { requests, tested: found.isStream ? requests : 0 });
     }
   }
 
   /** Returns the tallies since the previous call. */
   take(): Tallies {
+    for (const [site, tables] of this.#tables) {
+      const tally = this.#tallies.get(site);
+      for (const [pool, table] of tables)
+        if (failuresIn(table.total()) > 0) tally?.responses.push([pool, table.rows()]);
+    }
     const tallies = [...this.#tallies];
     this.#tallies.clear();
+    this.#tables.clear();
     return tallies;
   }
 
-  /** A pool or listener that the site no longer has cannot be seen to work, so any success stands for it. */
-  #goneKinds(site: string): string[] {
-    const routes = this.#routes().routesOf(site);
+  #addResponses(responses: readonly CountedResponse[]): void {
+    if (this.watched.size + this.#tallies.size === 0 && !responses.some(hasFailed)) return;
+    for (const [key, ofRoute] of Map.groupBy(responses, ({ route }) => route)) {
+      const found = this.#routes().ofKey(key);
+      if (found === undefined) continue;
+      for (const response of ofRoute.filter(hasFailed)) this.#addFailure(found, response);
+      if (this.#tallies.has(found.site) || this.watched.has(found.site)) this.#countResponses(found.site, ofRoute);
+    }
+  }
+
+  #addFailure(route: SiteRoute, { outcome, client, hiddenBy, weight, pool }: CountedResponse): void {
+    const reason = outcome ?? 'server-error';
+    const row = { reason, client, isHidden: hiddenBy === 'cache', count: weight, kinds: [poolKind(pool)] };
+    this.#add(route, { failures: [row], causeIds: this.#causesOf(row, [pool]) });
+  }
+
+  #countResponses(site: string, responses: readonly CountedResponse[]): void {
+    const tables = this.#tables.getOrInsertComputed(site, () => new Map());
+    const awaits = (this.watched.get(site) ?? []).filter((kind) => poolOfKind(kind) !== '');
+    const routes = awaits.length === 0 ? [] : this.#routes().routesOf(site);
+    const pools = new Set(routes.flatMap(({ activePools }) => activePools));
+    for (const response of responses) {
+      const { pool, client, result, isSequel, weight } = response;
+      tables.getOrInsertComputed(pool, () => new ResponseTable()).add(response);
+      const worked = awaits.length === 0 ? [] : shownBy(response, awaits, pools);
+      this.#add({ site }, { tested: isSequel ? 0 : weight, served: result === 'success' ? [client] : [], worked });
+    }
+  }
+
+  /** A route, pool or listener that the site no longer has cannot be seen to work, so any success stands for it. */
+  #goneKinds(site: string, routes: readonly SiteRoute[]): string[] {
     const isCurrent = (kind: string): boolean =>
       routes.some(
-        ({ listener, pools }) => pools.map(poolKind).includes(kind) || kind.startsWith(certificateKind(listener, '')),
+        ({ listener, routeId, activePools }) =>
+          [routeKind(routeId), ...activePools.map(poolKind)].includes(kind) ||
+          kind.startsWith(certificateKind(listener, '')),
       );
     return (this.watched.get(site) ?? []).filter(
-      (kind) => ['pool', 'certificate'].includes(sortOf(kind)) && !isCurrent(kind),
+      (kind) => ['pool', 'route', 'certificate'].includes(sortOf(kind)) && !isCurrent(kind),
     );
   }
 
-  #causesOf({ reason }: Failures, { pools }: SiteRoute): string[] {
-    const ofPools = failedLayer(reason) === 'backend' ? pools : [];
-    const isOwnFault = isOutcomeName(reason) && OUTCOMES[reason].fault === 'proxy';
-    const ofNode = isOwnFault ? (['memory-low', 'node-overloaded', 'node-incomplete'] as const) : [];
+  #causesOf({ reason }: Failures, pools: readonly string[]): string[] {
+    const { phase, fault } = isOutcomeName(reason) ? OUTCOMES[reason] : { phase: 'request', fault: 'client' };
+    const ofPools = phase === 'request' ? [] : pools;
+    const ofNode = fault === 'proxy' ? (['memory-low', 'node-overloaded', 'node-incomplete'] as const) : [];
     return [
       ...ofPools.flatMap((pool) => [problemId('pool-down', pool), problemId('pool-overloaded', pool)]),
       ...ofNode.map((code) => problemId(code, this.#nodeId)),
     ];
   }
 
-  #add({ site }: SiteRoute, added: Partial<Tally>): void {
-    const hasFailed = (added.failures?.length ?? 0) > 0;
+  #add({ site }: Pick<SiteRoute, 'site'>, added: Partial<Tally>): void {
+    const hasFailures = (added.failures?.length ?? 0) > 0;
     const isWanted =
-      this.#tallies.has(site) || this.watched.has(site) || (hasFailed && this.#tallies.size < SITES_MAX_COUNT);
+      this.#tallies.has(site) || this.watched.has(site) || (hasFailures && this.#tallies.size < SITES_MAX_COUNT);
     if (isWanted)
       addTally(this.#tallies.getOrInsertComputed(site, emptyTally), {
         ...added,
-        nodes: hasFailed ? [this.#nodeId] : [],
+        nodes: hasFailures ? [this.#nodeId] : [],
       });
   }
 }

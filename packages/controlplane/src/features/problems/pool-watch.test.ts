@@ -87,7 +87,7 @@ it.each<[string, (fixture: Fixture) => unknown, string[]]>([
   [
     'a pool behind a maintenance page is down',
     (f) => [f.configure([{}, {}], { pool: 'api', filters: [{ type: 'maintenance' }] }), f.fail('b1', 'b2')],
-    [],
+    ['planned pool-down:api', 'planned backend-down:api/b1', 'planned backend-down:api/b2'],
   ],
   [
     'a backend is a standby',

@@ -7,6 +7,9 @@ import { backendIds } from '../configuration/state/index.ts';
 import { isUnusual, type LocalVerdicts, poolFindings } from './pool-rules.ts';
 import type { RouteIndex } from './route-index.ts';
 
+/** Closing a site repairs nothing, so the problems of its pools stay listed, and are not reported to have ended. */
+const CLOSED = { severity: 'planned', effect: 'Clients get a maintenance page.' } as const;
+
 export class PoolWatch {
   readonly #state: () => ReadonlyState;
   readonly #routes: () => RouteIndex;
@@ -66,13 +69,15 @@ export class PoolWatch {
     return [...names].flatMap((name) => {
       const row = state.pools.get(name);
       const use = this.#routes().useOf(name);
-      if (row === undefined || (use === undefined && !inDns.has(name))) return [];
+      const hasClients = use !== undefined || inDns.has(name);
+      if (row === undefined || !(hasClients || this.#routes().isClosed(name))) return [];
       // Clients that DNS sends to a backend never pass a node.
       const clients = {
         hosts: use?.hosts ?? new Set<string>(),
         isObserved: use?.isObserved === true && !inDns.has(name),
       };
-      return poolFindings(state, row, clients, local);
+      const findings = poolFindings(state, row, clients, local);
+      return hasClients ? findings : findings.map((finding) => ({ ...finding, ...CLOSED }));
     });
   }
 }

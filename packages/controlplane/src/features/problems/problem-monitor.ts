@@ -9,6 +9,7 @@ import type { Finding } from '../../node/finding.ts';
 import type { Member } from '../../node/member.ts';
 import type { Caller } from '../../rpc/delegated-call.ts';
 import type { Changes } from '../../state-machine/index.ts';
+import { alertsOf } from './app-alerts.ts';
 import { mergeProblems, type NodeReport, Onsets } from './assemble.ts';
 import { FactReader } from './cluster-facts.ts';
 import { Memo } from './memo.ts';
@@ -89,6 +90,10 @@ export class ProblemMonitor {
     this.#own.invalidate();
     this.#invalidate();
     return this.list();
+  }
+
+  noteProbesRecovered(site: string): void {
+    this.exchange.traffic.addProbesRecovered(site);
   }
 
   own(): NodeReport {
@@ -189,6 +194,7 @@ export class ProblemMonitor {
       memberCount: facts.members.length,
       hasQuorum: facts.quorumLoss === null,
       muted: host.state.settings.get('settings')?.mutedProblems,
+      isMutedSite: (site) => alertsOf(host.state, site).muted,
       sitesOf: (pool) => this.#pools.sitesOf(pool),
     });
     const items = all.slice(0, ITEMS_MAX_COUNT);

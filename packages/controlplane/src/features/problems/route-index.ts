@@ -10,6 +10,8 @@ export interface SiteRoute {
   readonly routeId: string;
   readonly host: string | null;
   readonly pools: readonly string[];
+  /** Those of the pools that have a weight. */
+  readonly activePools: readonly string[];
   readonly isStream: boolean;
   /** True for a route of plain HTTP without a pool. Its redirects to HTTPS work even if the site does not. */
   readonly isPlainAndLocal: boolean;
@@ -32,6 +34,7 @@ interface ListenerIndex {
 export class RouteIndex {
   readonly #specs: ReadonlyMap<string, ListenerSpec>;
   readonly #listeners = new Map<string, ListenerIndex>();
+  #routedPools: ReadonlySet<string> | undefined;
   #poolUses: ReadonlyMap<string, PoolUse> | undefined;
 
   constructor(listeners: readonly ListenerSpec[]) {
@@ -41,6 +44,14 @@ export class RouteIndex {
   /** Returns undefined if no client gets the pool, as behind a maintenance page. */
   useOf(pool: string): PoolUse | undefined {
     return (this.#poolUses ??= poolUses([...this.#specs.values()])).get(pool);
+  }
+
+  /** True if the pool has a route, but only behind a maintenance page. */
+  isClosed(pool: string): boolean {
+    this.#routedPools ??= new Set(
+      this.#specs.values().flatMap(({ filters = [], routes }) => poolsOf({ filters, routes })),
+    );
+    return this.#routedPools.has(pool) && this.useOf(pool) === undefined;
   }
 
   /** Returns nothing if the site has been removed. */
@@ -88,6 +99,7 @@ function indexListener({ name, protocol, routes, filters }: ListenerSpec): Liste
       routeId: routeId(route),
       host: hostOf(route),
       pools: routeSplit(route).map(({ pool }) => pool),
+      activePools: routeSplit(route).flatMap(({ pool, weight }) => (weight > 0 ? pool : [])),
       isStream: isStream || route.passthrough === true,
       isPlainAndLocal: protocol === 'http' && routeSplit(route).length === 0,
       isInMaintenance: isInMaintenance(filters) || isInMaintenance(route.filters),

@@ -2,38 +2,47 @@
  * Applies the rules to the traffic of one site, and keeps each problem until what has failed is seen to work. It remembers
  * at most ten minutes of traffic, and only from the first failure on. Pure: the time is a parameter.
  */
-import { ANY_REQUEST, type FailureReason, familiesOf, sortOf } from '@flotilla/shared';
+import { addServed, ANY_CLIENT, ANY_REQUEST, type FailureReason, SERVED_MAX_COUNT, sortOf } from '@flotilla/shared';
+import { awaitedKinds } from './site-repair.ts';
 import {
-  CALM_MINUTES,
-  lacksBackend,
-  RATIOS,
-  ratioOf,
+  isSuspect,
+  judge,
+  LONGEST_WINDOW_MS,
+  MINUTE_MS,
   reasonOf,
-  type Rule,
+  RULE_NAMES,
   type RuleName,
-  RULES,
+  type Slice,
+  type Verdict,
 } from './site-rules.ts';
 import { addTally, emptyTally, SLICE_MS, type Tally } from './tally.ts';
 
-/** Failures must last for this long, and stay away for as long. */
-const LASTING_MS = 3 * SLICE_MS;
-/** The traffic that is judged. On a quiet site, it goes further back until it has enough requests. */
-const WINDOW = { spanMs: 30_000, requestsCount: 40 };
-export const KEPT_MS = 600_000;
+/** Among what has worked, this says that the probes of the site's app had failed, and pass again. */
+export const PROBES_RECOVERED = 'probes recovered';
+/** Requests that hang may still time out for this long after a repair. */
+const STRAGGLERS_MS = MINUTE_MS;
 /** A page may have been removed, and then never works again. */
 const FORGOTTEN_MS = 86_400_000;
-/** This many different kinds show that their family works: all pages of a site, or else a directory or the clients. */
-const SHOWN_BY_COUNT = { site: 3, other: 2 };
+/** The tables of responses are large, so only this many of the latest slices with failures keep them. */
+const TABLES_MAX_COUNT = 12;
+
+/** When the failures of a site are a problem. */
+export interface Thresholds {
+  readonly failureRatio: number;
+  readonly afterMs: number;
+}
 
 export interface Failing {
   readonly sinceMs: number;
-  /** When the rule last held. */
+  /** The end of the latest slice with failures at which the rule has held. */
   readonly foundMs: number;
-  /** The failures of a quiet site are far apart, so several of them must be overdue before the problem ends. */
-  readonly holdMs: number;
+  readonly windowMs: number;
+  /** False until the failures have lasted for `afterMs`. */
+  readonly hasLasted: boolean;
   readonly awaits: readonly string[];
-  /** What has worked since `foundMs`. */
+  /** What has worked, and some of the clients that were served, from the slice of `foundMs` on. */
   readonly worked: Set<string>;
+  readonly served: string[];
   /** Null if another leader has found the problem. */
   readonly seen: Seen | null;
 }
@@ -46,28 +55,29 @@ export interface Seen extends Pick<Tally, 'causeIds' | 'nodes'> {
   readonly isHidden: boolean;
 }
 
-interface Slice {
-  readonly endMs: number;
-  readonly tally: Tally;
-}
-
-const RULE_NAMES = Object.keys(RULES) as RuleName[];
-
 export class SiteAccount {
   readonly #failing = new Map<RuleName, Failing>();
+  /** The failures of a problem that has ended must not begin the next one. */
+  readonly #endedMs = new Map<RuleName, number>();
   #open = emptyTally();
   /** The newest comes first. Slices without requests are omitted. */
   #slices: Slice[] = [];
+  /** The end of the latest slice that may be a part of a problem. */
+  #suspectMs = -Infinity;
+  #isSuspect = false;
+  #probesRecoveredMs = -Infinity;
 
   get worst(): { readonly rule: RuleName; readonly failing: Failing } | undefined {
     return RULE_NAMES.flatMap((rule) => {
       const failing = this.#failing.get(rule);
-      return failing === undefined ? [] : { rule, failing };
+      return failing?.hasLasted === true ? { rule, failing } : [];
     })[0];
   }
 
+  /** While this is empty, the proxy threads report neither successes nor the clients that they serve. */
   get awaits(): string[] {
-    return [...new Set(this.#failing.values().flatMap(({ awaits }) => [...awaits, ANY_REQUEST]))];
+    if (this.#failing.size === 0 && !this.#isSuspect) return [];
+    return [...new Set([...this.#failing.values().flatMap(({ awaits }) => awaits), ANY_REQUEST])];
   }
 
   /** True if nothing that is left could contribute to a problem. */
@@ -81,86 +91,96 @@ export class SiteAccount {
 
   /** Continues a problem that another leader has found. */
   resume(rule: RuleName, known: Pick<Failing, 'sinceMs' | 'foundMs' | 'awaits'>): void {
-    this.#failing.getOrInsert(rule, { ...known, holdMs: 0, worked: new Set(), seen: null });
+    const unknown = { windowMs: MINUTE_MS, worked: new Set<string>(), served: [], seen: null };
+    this.#failing.getOrInsert(rule, { ...known, ...unknown, hasLasted: true });
   }
 
   /** Must be called every `SLICE_MS`. */
-  closeSlice(endMs: number): void {
-    const tally = this.#open;
+  closeSlice(endMs: number, thresholds: Thresholds): void {
+    const latest = { endMs, tally: this.#open };
     this.#open = emptyTally();
-    const isEmpty = tally.requests + tally.failures.length === 0;
-    this.#slices = windowOf(isEmpty ? this.#slices : [{ endMs, tally }, ...this.#slices], endMs);
-    for (const rule of RULE_NAMES) {
-      const known = this.#failing.get(rule);
-      for (const kind of tally.worked) known?.worked.add(kind);
-      const found = isEmpty ? null : find(RULES[rule], this.#slices, known);
-      if (found !== null) this.#failing.set(rule, found);
-      else if (known !== undefined && hasEnded(known, endMs)) this.#failing.delete(rule);
+    this.#keep(latest);
+    if (latest.tally.worked.includes(PROBES_RECOVERED)) this.#probesRecoveredMs = endMs;
+    if (isSuspect(latest, thresholds.failureRatio)) this.#suspectMs = endMs;
+    this.#isSuspect = endMs - this.#suspectMs < LONGEST_WINDOW_MS;
+    for (const rule of RULE_NAMES) this.#apply(rule, latest, thresholds);
+  }
+
+  #keep(latest: Slice): void {
+    const { requests, failures } = latest.tally;
+    if (requests + failures.length > 0) this.#slices.unshift(latest);
+    this.#slices = this.#slices.filter(({ endMs }) => latest.endMs - endMs < LONGEST_WINDOW_MS);
+    const withTables = this.#slices.filter(({ tally }) => tally.responses.length > 0);
+    for (const { tally } of withTables.slice(TABLES_MAX_COUNT)) tally.responses.length = 0;
+  }
+
+  #apply(rule: RuleName, latest: Slice, { failureRatio, afterMs }: Thresholds): void {
+    const known = this.#failing.get(rule);
+    if (known === undefined && (!this.#isSuspect || latest.tally.failures.length === 0)) return;
+    if (known !== undefined) noteSuccesses(known, latest.tally);
+    const slices = this.#slices.filter(({ endMs }) => endMs > (this.#endedMs.get(rule) ?? -Infinity));
+    const verdict = this.#isSuspect ? judge(rule, slices, latest.endMs, failureRatio) : null;
+    // Without this condition, a longer window would begin a problem after the failures are over.
+    if (verdict?.failingSlices.includes(latest) === true) {
+      const failing = renew(known, rule, verdict, afterMs);
+      noteSuccesses(failing, latest.tally);
+      this.#failing.set(rule, failing);
+    } else if (known !== undefined && this.#hasStopped(known, verdict, latest.endMs) && this.#mayEnd(known, latest.endMs)) {
+      this.#failing.delete(rule);
+      this.#endedMs.set(rule, latest.endMs);
     }
   }
-}
 
-function windowOf(slices: readonly Slice[], nowMs: number): Slice[] {
-  let newerCount = 0;
-  return slices.filter(({ endMs, tally }) => {
-    const isNeeded = nowMs - endMs < (newerCount < WINDOW.requestsCount ? KEPT_MS : WINDOW.spanMs);
-    newerCount += Math.max(1, tally.requests);
-    return isNeeded;
-  });
-}
-
-/** Tries each period that begins and ends with failures, so that earlier successes do not hide a new outage. */
-function find(rule: Rule, slices: readonly Slice[], known: Failing | undefined): Failing | null {
-  const sum = emptyTally();
-  const foundMs = slices[0]?.endMs ?? 0;
-  let found: Failing | null = null;
-  let badCount = 0;
-  for (const { endMs, tally } of slices) {
-    addTally(sum, tally);
-    const own = rule.select(tally);
-    const isBad = lacksBackend(own) || ratioOf(own, tally) >= RATIOS.some / 2;
-    if (isBad) badCount++;
-    if (badCount === 0) return null;
-    const spanMs = foundMs - endMs + SLICE_MS;
-    const rows = rule.select(sum);
-    if (!isBad || spanMs < LASTING_MS || !rule.holds(rows, sum, spanMs / SLICE_MS)) continue;
-    const ratio = Math.max(ratioOf(rows, sum), known?.seen?.ratio ?? 0);
-    const isHidden = rows.some((row) => row.isHidden);
-    found = {
-      sinceMs: known?.sinceMs ?? endMs - SLICE_MS,
-      foundMs,
-      holdMs: (LASTING_MS * spanMs) / (badCount * SLICE_MS),
-      awaits: joinAwaits(known, rule.awaits(rows, sum)),
-      worked: new Set(),
-      seen: { reason: reasonOf(rows), ratio, isHidden, causeIds: [...sum.causeIds], nodes: sum.nodes.toSorted() },
-    };
+  /**
+   * A long outage still fills the longer windows when it is over, so a busy site does not wait for those. The same time applies
+   * if the share has only fallen just below the limit, and for a new leader, which has too little traffic to apply the rule.
+   */
+  #hasStopped({ foundMs, windowMs, seen }: Failing, verdict: Verdict | null, nowMs: number): boolean {
+    return nowMs - foundMs >= windowMs / 2 || (verdict === null && seen !== null && this.#suspectMs < nowMs);
   }
-  return found;
+
+  #mayEnd(failing: Failing, nowMs: number): boolean {
+    if (!failing.hasLasted || this.#probesRecoveredMs >= failing.foundMs - STRAGGLERS_MS) return true;
+    const isForgotten = failing.worked.has(ANY_REQUEST) && nowMs - failing.foundMs >= FORGOTTEN_MS;
+    // A certificate needs no visitor to be checked, so its problem is never forgotten.
+    return unshown(failing).every((kind) => isForgotten && sortOf(kind) !== 'certificate');
+  }
 }
 
-/** What has failed stays awaited until it works, so a restart of the backend does not make up for a broken page. */
-function joinAwaits(known: Failing | undefined, found: readonly string[]): string[] {
-  const isFirm = known !== undefined && !known.awaits.includes(CALM_MINUTES);
-  const kept = isFirm ? unshown(known) : [];
-  const sorts = new Set(kept.map(sortOf));
-  const added = found.filter((kind) => (kind === CALM_MINUTES ? kept.length === 0 : !sorts.has(sortOf(kind))));
-  return [...kept, ...added].sort();
+function noteSuccesses(failing: Failing, { worked, served }: Tally): void {
+  for (const kind of worked) failing.worked.add(kind);
+  for (const client of served) addServed(failing.served, client);
+}
+
+function renew(known: Failing | undefined, rule: RuleName, verdict: Verdict, afterMs: number): Failing {
+  const { failingSlices, failures, windowMs } = verdict;
+  const times = failingSlices.map(({ endMs }) => endMs);
+  const [sinceMs, foundMs] = [known?.sinceMs ?? Math.min(...times) - SLICE_MS, Math.max(...times)];
+  const { causeIds, nodes } = failingSlices.reduce((sum, { tally }) => {
+    addTally(sum, { causeIds: tally.causeIds, nodes: tally.nodes });
+    return sum;
+  }, emptyTally());
+  const ratio = Math.max(verdict.ratio, known?.seen?.ratio ?? 0);
+  const isHidden = failures.some((row) => row.isHidden);
+  // What has failed stays awaited until it works, so a restart of the backend does not make up for a broken page.
+  const kept = known === undefined ? [] : unshown(known);
+  return {
+    sinceMs,
+    foundMs,
+    windowMs,
+    hasLasted: known?.hasLasted === true || foundMs - sinceMs >= afterMs,
+    awaits: [...kept, ...awaitedKinds(rule, verdict, kept.map(sortOf))],
+    worked: new Set(),
+    served: [],
+    seen: { reason: reasonOf(failures), ratio, isHidden, causeIds, nodes: nodes.toSorted() },
+  };
 }
 
 /** Returns the awaited kinds, except those of each sort of which one has worked. */
-function unshown({ awaits, worked }: Failing): string[] {
-  const families = [...worked].flatMap(familiesOf);
+function unshown({ awaits, worked, served }: Failing): string[] {
+  // A single client may be a monitor that accepts any certificate.
   const isShown = (kind: string): boolean =>
-    worked.has(kind) ||
-    families.filter((name) => name === kind).length >= SHOWN_BY_COUNT[kind.includes(' **') ? 'site' : 'other'];
+    worked.has(kind) && (kind !== ANY_CLIENT || served.length >= SERVED_MAX_COUNT);
   const shown = new Set(awaits.filter(isShown).map(sortOf));
-  return awaits.filter((kind) => kind !== CALM_MINUTES && !shown.has(sortOf(kind)));
-}
-
-function hasEnded(failing: Failing, nowMs: number): boolean {
-  const { foundMs, holdMs, awaits, worked } = failing;
-  const calmMs = nowMs - foundMs;
-  const isForgotten = worked.has(ANY_REQUEST) && calmMs >= (awaits.includes(CALM_MINUTES) ? KEPT_MS : FORGOTTEN_MS);
-  // A certificate needs no visitor to be judged, so its problem is never forgotten.
-  return calmMs >= holdMs && unshown(failing).every((kind) => isForgotten && sortOf(kind) !== 'certificate');
+  return awaits.filter((kind) => !shown.has(sortOf(kind)));
 }

@@ -2,47 +2,29 @@
 import {
   ANY_REQUEST,
   certificateKind,
-  type FailedHandshake,
-  ROUTE_COUNT,
-  ROUTE_COUNTS_LENGTH,
-  routeId,
-  poolKind,
   type Evidence,
+  type FailedHandshake,
   type FailureReason,
+  poolKind,
+  routeKind,
+  withoutPath,
 } from '@flotilla/shared';
 import { expect, it } from 'vitest';
-import { compileRouting } from '../../state-machine/index.ts';
-import { TestLog } from '../../state-machine/testing/log.ts';
 import { mergeProblems, Onsets } from './assemble.ts';
 import { NodeTraffic } from './node-traffic.ts';
 import { Refusals } from './refusals.ts';
 import { RouteIndex } from './route-index.ts';
 import { SiteAccounts } from './site-accounts.ts';
 import { SLICE_MS } from './tally.ts';
+import { API, BLOG, DB, keyOf, OTHERS, REDIRECT, responsesOf, routeIndex, SHOP } from './testing/site-routes.ts';
 
-const log = new TestLog();
-log.join('n1');
-const routes = [
-  { match: { host: 'shop.test', pathPrefix: '/old' }, redirect: { path: '/new' } },
-  { match: { host: 'shop.test' }, pool: 'a' },
-  { match: { host: '*.blog.test' }, pool: 'a' },
-  { pool: 'b' },
-];
-const [REDIRECT, SHOP, BLOG, OTHERS, DB] = [0, 1, 2, 3, -1];
-const document = {
-  listeners: [
-    { name: 'web', port: 80, protocol: 'http', routes },
-    { name: 'db', port: 5432, protocol: 'tcp', routes: [{ pool: 'a' }] },
-  ],
-  pools: ['a', 'b'].map((name) => ({ name, backends: [{ id: 'b1', address: '10.0.0.1:80' }] })),
-};
-log.run({ type: 'config.replace', document });
-const { listeners } = compileRouting(log.state);
+const thresholds = () => ({ failureRatio: 0.1, afterMs: 0 });
 const LINE = { listener: 'web', client: '10.0.0.9', requestId: '', status: 0, reason: '' };
 
 class Cluster {
-  index = new RouteIndex(listeners);
-  accounts = new SiteAccounts(() => this.index);
+  index = routeIndex;
+  accounts = new SiteAccounts(() => this.index, thresholds);
+  isMuted = false;
   readonly n1 = new NodeTraffic('n1', () => this.index);
   readonly n2 = new NodeTraffic('n2', () => this.index);
   #nowMs = 0;
@@ -56,32 +38,38 @@ class Cluster {
       for (const node of [this.n1, this.n2]) node.watched = new Map(this.accounts.sites);
     }
     const items = new Onsets().complete(this.accounts.findings(this.#nowMs), { nowMs: this.#nowMs, logOffsetMs: 0 });
-    return mergeProblems({ common: [], byNode: new Map([['n3', items]]), memberCount: 3, hasQuorum: true });
+    return mergeProblems({
+      common: [],
+      byNode: new Map([['n3', items]]),
+      memberCount: 3,
+      hasQuorum: true,
+      isMutedSite: () => this.isMuted,
+    });
   }
 
   /** As after a restart of all nodes, only the recorded problems are left. */
   restart(): void {
-    const recorded = this.play(0);
-    this.accounts = new SiteAccounts(() => this.index);
+    const recorded = this.play(0).map((problem) => ({ ...problem, awaits: (problem.awaits ?? []).map(withoutPath) }));
+    this.accounts = new SiteAccounts(() => this.index, thresholds);
     this.accounts.resume(recorded, this.#nowMs);
     for (const node of [this.n1, this.n2]) node.watched = new Map();
   }
 }
 
 function report(node: NodeTraffic, route: number, count: number, evidence: Partial<Evidence> = {}): void {
-  const counts = new Uint32Array(ROUTE_COUNTS_LENGTH);
-  counts[ROUTE_COUNT.requests] = counts[ROUTE_COUNT.tested] = count;
-  counts[ROUTE_COUNT.redirects] = route === REDIRECT ? count : 0;
-  const key = route === DB ? `db/${routeId(listeners[1]!.routes[0]!)}` : `web/${routeId(listeners[0]!.routes[route]!)}`;
-  const rows: [string, Evidence][] = [[key, { failures: [], worked: [], ...evidence }]];
-  node.addCounts({ keys: [key], counts, evidence: rows, names: [''], listeners: {}, revision: 1 });
+  const rows: [string, Evidence][] = [[keyOf(route), { failures: [], served: [], worked: [], ...evidence }]];
+  node.addCounts({ ...responsesOf(route, [], count), evidence: rows });
 }
 
-const serve = (node: NodeTraffic, route: number, ...kinds: string[]): void =>
-  report(node, route, kinds.length, { worked: [ANY_REQUEST, ...kinds] });
+function serve(node: NodeTraffic, route: number, group = 'GET /', weight = 1): void {
+  node.addCounts(responsesOf(route, [{ group, weight }], weight));
+  report(node, route, 0, { worked: [ANY_REQUEST] });
+}
 
-function fail(node: NodeTraffic, route: number, reason: FailureReason = 'server-error', kind = 'GET /'): void {
-  report(node, route, 1, { failures: [{ reason, client: '10.0.0.9', isHidden: false, count: 1, kinds: [kind] }] });
+/** A failure with a kind is one that the table of responses lacks. */
+function fail(node: NodeTraffic, route: number, reason: FailureReason = 'server-error', kind?: string): void {
+  if (kind === undefined) node.addCounts(responsesOf(route, [{ result: 'error', outcome: 'server-error' }]));
+  else report(node, route, 1, { failures: [{ reason, client: '10.0.0.9', isHidden: false, count: 1, kinds: [kind] }] });
 }
 
 const SHOP_FAILS = 'site-failing:shop.test flotilla failures --host shop.test';
@@ -95,7 +83,7 @@ it.each<[string, number, FailureReason, string]>([
 ])('attributes the failures of %s, beside a healthy site', (_, route, reason, expected) => {
   const cluster = new Cluster();
   const problems = cluster.play(60, () => {
-    fail(cluster.n1, route, reason);
+    fail(cluster.n1, route, reason, reason === 'server-error' ? undefined : poolKind('a'));
     report(cluster.n1, route === SHOP ? OTHERS : SHOP, 900);
   });
   expect(problems.map(({ severity, id, next }) => `${severity} ${id} ${next}`)).toEqual([`critical ${expected}`]);
@@ -118,7 +106,7 @@ it.each<[Partial<FailedHandshake>, string[]]>([
     fault: null,
     ...fields,
   };
-  expect(cluster.play(40, () => cluster.n1.addHandshake(handshake)).map(({ subject }) => subject)).toEqual(expected);
+  expect(cluster.play(60, () => cluster.n1.addHandshake(handshake)).map(({ subject }) => subject)).toEqual(expected);
 });
 
 it('counts what the other nodes serve, but not their redirects from plain HTTP', () => {
@@ -126,7 +114,8 @@ it('counts what the other nodes serve, but not their redirects from plain HTTP',
     const cluster = new Cluster();
     return cluster.play(60, () => {
       fail(cluster.n1, SHOP);
-      report(cluster.n2, route, 20);
+      if (route === REDIRECT) report(cluster.n2, route, 20, { served: ['visitor'] });
+      else serve(cluster.n2, route, 'GET /', 20);
     });
   };
   expect(problemsWith(SHOP)).toEqual([]);
@@ -144,21 +133,51 @@ function failingCluster(reason?: FailureReason, kind?: string): Cluster {
 
 it('keeps a problem through silence and a restart, and ends it only with the request that has failed', () => {
   const cluster = failingCluster();
-  expect(cluster.play(300)).toMatchObject([
-    { severity: 'critical', effect: expect.stringContaining('It ends once GET / works') },
-  ]);
+  expect(cluster.play(300)).toMatchObject([{ severity: 'critical', awaits: ['GET / in pool a'] }]);
   const [before] = cluster.play(600);
   expect(before?.severity).toBe('warning');
   cluster.restart();
-  expect(cluster.play(600)).toEqual([before]);
-  expect(cluster.n2.awaited().map(({ kinds }) => kinds)).toEqual([['GET /', ANY_REQUEST]]);
-  expect(cluster.play(60, () => serve(cluster.n2, SHOP, 'GET /robots.txt', 'GET /a', 'GET /b'))).toHaveLength(1);
-  expect(cluster.play(5, () => serve(cluster.n2, SHOP, 'GET /'))).toEqual([]);
+  const hashed = expect.stringMatching(/^#\w+ in pool a$/);
+  expect(cluster.play(600)).toEqual([{ ...before, awaits: [hashed] }]);
+  expect(JSON.stringify(cluster.play(0))).not.toContain('GET');
+  expect(cluster.play(60, () => serve(cluster.n2, SHOP, 'GET /robots.txt'))).toHaveLength(1);
+  expect(cluster.play(5, () => serve(cluster.n2, SHOP))).toEqual([]);
   expect(cluster.n2.awaited()).toEqual([]);
 });
 
+it('keeps a problem that goes on under a new leader, although some requests work', () => {
+  const cluster = failingCluster();
+  cluster.restart();
+  const halfFails = () => [cluster.n1, cluster.n2].forEach((node) => [fail(node, SHOP), serve(node, SHOP)]);
+  for (let slice = 0; slice < 12; slice++) expect(cluster.play(5, halfFails)).toMatchObject([{ severity: 'critical' }]);
+});
+
+it("takes another pool's success as a repair only if the site no longer uses the pool that has failed", () => {
+  const cluster = failingCluster();
+  expect(cluster.play(60, () => serve(cluster.n2, API))).toHaveLength(1);
+  const replaced = new Cluster();
+  const failure = { result: 'error', outcome: 'server-error', pool: 'replaced', weight: 5 } as const;
+  expect(replaced.play(30, () => replaced.n1.addCounts(responsesOf(SHOP, [failure])))).toHaveLength(1);
+  expect(replaced.play(60, () => serve(replaced.n2, SHOP, 'GET /other'))).toHaveLength(1);
+  expect(replaced.play(5, () => serve(replaced.n2, SHOP))).toEqual([]);
+});
+
+it('does not count an attempt that a retry has hidden', () => {
+  const cluster = new Cluster();
+  const attempt = { result: 'error', outcome: 'upstream-reset', hiddenBy: 'retry', weight: 9 } as const;
+  expect(cluster.play(60, () => cluster.n1.addCounts(responsesOf(SHOP, [attempt, {}])))).toEqual([]);
+});
+
+it('lists the outage of a muted app as planned', () => {
+  const cluster = failingCluster();
+  cluster.isMuted = true;
+  expect(cluster.play(0)).toMatchObject([{ severity: 'planned', summary: expect.stringMatching(/^Muted: /) }]);
+});
+
 it.each([
-  ['no-backend', poolKind('a'), 1],
+  ['no-backend', poolKind('b'), 1],
+  ['auth-unavailable', routeKind(keyOf(API).slice('web/'.length)), 1],
+  ['auth-unavailable', routeKind('removed'), 0],
   ['no-backend', poolKind('replaced'), 0],
   ['certificate-rejected', certificateKind('web', 'shop.test'), 1],
   ['certificate-rejected', certificateKind('removed', 'shop.test'), 0],

@@ -2,11 +2,12 @@
 import { type FailureReason, isOutcomeName, OUTCOMES, type Problem } from '@flotilla/shared';
 import type { Finding } from '../../node/finding.ts';
 import type { SiteRoute } from './route-index.ts';
-import { type Failing, KEPT_MS, type Seen } from './site-account.ts';
-import { CALM_MINUTES, type RuleName } from './site-rules.ts';
+import type { Failing, Seen } from './site-account.ts';
+import { LONGEST_WINDOW_MS, type RuleName } from './site-rules.ts';
 
 /** After this time, the text no longer claims that requests fail now. */
 const SILENT_MS = 30_000;
+const SILENCE = 'What has failed has not been seen to work since, so it may still be broken.';
 
 const HANDSHAKE_MEANINGS: Readonly<Record<string, string>> = {
   'certificate-rejected': 'Its certificate is missing, has expired, or lacks this name.',
@@ -40,9 +41,9 @@ export function siteFinding(site: Site, nowMs: number): Finding {
     subject: site.name,
     summary,
     next,
-    effect: seen === null || nowMs - foundMs >= SILENT_MS ? silenceOf(failing) : effectOf(site, seen),
+    effect: seen === null || nowMs - foundMs >= SILENT_MS ? SILENCE : effectOf(site, seen),
     // Critical means that clients are failing now.
-    severity: rule === 'outage' && nowMs - foundMs < KEPT_MS ? 'critical' : 'warning',
+    severity: rule === 'outage' && nowMs - foundMs < LONGEST_WINDOW_MS ? 'critical' : 'warning',
     sinceMs,
     awaits,
     seenOn: seen?.nodes ?? [],
@@ -79,13 +80,5 @@ function effectOf(site: Site, { ratio, isHidden }: Seen): string {
     return 'The cache serves the pages that it has stored, until they are too old. Other requests may fail.';
   // A coarse figure keeps the text, and with it the digest for the peers, from changing all the time.
   const share = ratio >= 0.95 ? 'Nearly all' : `Up to ${Math.max(10, Math.round(ratio * 10) * 10)} %`;
-  const doubt = site.rule === 'errors' ? ' They come from few clients, which may be bots.' : '';
-  return `${share} of these ${isStream(site) ? 'connections' : 'requests'} fail.${doubt}`;
-}
-
-function silenceOf({ awaits }: Failing): string {
-  const page = awaits.includes(CALM_MINUTES)
-    ? undefined
-    : awaits.find((kind) => /^[A-Z]+ \//.test(kind) && !kind.includes('**'));
-  return `What has failed has not been seen to work since, so it may still be broken.${page ? ` It ends once ${page} works.` : ''}`;
+  return `${share} of these ${isStream(site) ? 'connections' : 'requests'} fail.`;
 }

@@ -7,6 +7,7 @@ import type { Problem } from '@flotilla/shared';
 import { type ClusterHost, nameOf } from '../../host/cluster-host.ts';
 import type { NodeServices } from '../../node/feature.ts';
 import type { PeerChannel } from '../../rpc/peer-links.ts';
+import { alertsOf } from './app-alerts.ts';
 import { NodeTraffic, type Tallies } from './node-traffic.ts';
 import type { RouteIndex } from './route-index.ts';
 import { SiteAccounts } from './site-accounts.ts';
@@ -42,7 +43,7 @@ export class TrafficExchange {
     this.#publisher = publisher;
     this.#recorded = () => features().flatMap((feature) => feature.recordedProblems?.(host.state) ?? []);
     this.traffic = new NodeTraffic(host.nodeId, routes);
-    this.accounts = new SiteAccounts(routes);
+    this.accounts = new SiteAccounts(routes, (site) => alertsOf(host.state, site));
     this.#channel = peerLinks.channel<Message>('site-accounts', {
       onOpen: (peer) => {
         this.#linked.add(peer);

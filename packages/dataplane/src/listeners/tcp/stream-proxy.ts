@@ -9,6 +9,7 @@ import type { Accepted, ClientConnection, Served } from '../../base/connection.t
 import type { Timer } from '../../base/timers.ts';
 import { SocketWriter } from '../../http1/socket-writer.ts';
 import { GAVE_UP_AFTER_MS } from '../../limits.ts';
+import { clientNetwork } from '../../routing/address.ts';
 import type { Backend, RouteTable } from '../../routing/table.ts';
 import { outcomeOf } from '../../upstream/ending.ts';
 import { recordOutcome } from '../../upstream/outcome.ts';
@@ -69,7 +70,8 @@ export class StreamProxy implements ClientConnection {
   served(): Served | null {
     const route = this.#matchedRoute;
     if (route === null || this.#bytesOut === 0 || this.#reason !== '') return null;
-    return { route, startedMs: this.#startedMs, kinds: () => [ANY_REQUEST, poolKind(this.#poolName)] };
+    const client = () => clientNetwork(this.#accepted.endpoints.clientIp);
+    return { route, startedMs: this.#startedMs, client, kinds: () => [ANY_REQUEST, poolKind(this.#poolName)] };
   }
 
   /** Closes the stream at its maximum age. Both sides get a FIN rather than a reset. */

@@ -1,4 +1,5 @@
 /** Records what happens to the traffic of a UDP listener: in metrics, in the access log, and for outlier detection. */
+import { ANY_REQUEST } from '@flotilla/shared';
 import type { DataplaneContext } from '../../base/context.ts';
 import type { DropReason, ListenerStats } from '../../metrics/stats-recorder.ts';
 import type { ListenerTable, RouteTable } from '../../routing/table.ts';
@@ -53,7 +54,7 @@ export class UdpRecorder {
   refuse(client: string, reason: DropReason, route: RouteTable | null): null {
     logRefusal(this.#context, this.table.spec, client, reason);
     const outcome = outcomeOf({ phase: 'stream', reason });
-    if (route !== null) this.stats.evidence.failed(route, { outcome, client, pool: '' });
+    if (route !== null) this.stats.evidence.failed(route, { outcome, client, kind: ANY_REQUEST });
     this.countError(reason, route);
     return this.drop(reason);
   }

@@ -1,17 +1,25 @@
-/** Decides which layers the end of a request speaks for. See `evidence.ts` in the shared package. */
-import { ANY_REQUEST, clientKind, type OutcomeName, OUTCOMES, poolKind, requestKind } from '@flotilla/shared';
+/** Records what the end of a request shows beyond the table of responses. See `evidence.ts` in the shared package. */
+import {
+  ANY_CLIENT,
+  ANY_REQUEST,
+  classOfOutcome,
+  type OutcomeName,
+  OUTCOMES,
+  poolKind,
+  routeKind,
+} from '@flotilla/shared';
 import type { Served } from '../../base/connection.ts';
-import type { RouteCounters } from '../../metrics/route-counters.ts';
+import { countersOf, type RouteCounters } from '../../metrics/route-counters.ts';
 import { clientNetwork } from '../../routing/address.ts';
 import type { RouteTable } from '../../routing/table.ts';
 import type { Exchange } from '../exchange.ts';
 import { attemptOutcome } from './outcomes.ts';
 
-const kindOf = ({ head, upgradeRequested }: Exchange): string =>
-  requestKind(head.method, head.target, upgradeRequested);
+/** These say that the node is too busy or has stalled. That affects any route, so any success shows that it is over. */
+const OF_NODE: readonly OutcomeName[] = ['overload', 'files-overloaded', 'no-socket', 'client-gave-up'];
+
 const clientOf = ({ clientIp, client }: Exchange): string => clientNetwork(clientIp || client.remoteAddress);
 const poolOf = ({ pool }: Exchange): string => pool?.spec.name ?? '';
-const isSuccess = (outcome: OutcomeName): boolean => outcome === 'success' || outcome === 'redirect';
 
 export function countEvidence(exchange: Exchange, route: RouteTable, counters: RouteCounters, outcome: OutcomeName) {
   const { backend, cache, client, filters } = exchange;
@@ -21,18 +29,24 @@ export function countEvidence(exchange: Exchange, route: RouteTable, counters: R
     const hasAttempt = exchange.attemptBackend !== null || exchange.interruption !== null;
     return countFetch(exchange, route)(hasAttempt ? attemptOutcome(exchange) : 'no-backend');
   }
-  const pool = poolOf(exchange);
   const hasReachedEnd = backend !== null || !counters.hasPool;
-  if (isFailure || hasReachedEnd) counters.tested(pool);
-  if (isFailure) return evidence.failed(route, { outcome, client: clientOf(exchange), pool, kind: kindOf(exchange) });
-  const awaited = evidence.awaits(route);
-  if (awaited === undefined) return;
-  // A rollback may remove the page that has failed. A 404 shows nothing about any other page.
-  if (exchange.attemptStatus === 404 && awaited.includes(kindOf(exchange)))
-    evidence.worked(counters.id, [kindOf(exchange)]);
-  if (client.tls !== null) evidence.worked(counters.id, [clientKind(clientOf(exchange))]);
-  if (hasReachedEnd && isSuccess(outcome) && filters?.hasReplied !== true)
-    evidence.worked(counters.id, [ANY_REQUEST, poolKind(pool), kindOf(exchange)]);
+  if (isFailure || hasReachedEnd) counters.tested(poolOf(exchange));
+  if (isFailure) return countFailure(exchange, route, outcome);
+  if (evidence.awaits(route) === undefined) return;
+  const isOfAction = hasReachedEnd && filters?.hasReplied !== true;
+  if (outcome !== 'success' && !(outcome === 'redirect' && isOfAction)) return;
+  evidence.served(counters.id, clientOf(exchange));
+  if (client.tls !== null) evidence.worked(counters.id, [ANY_CLIENT]);
+  if (isOfAction) evidence.worked(counters.id, [ANY_REQUEST, routeKind(counters.id)]);
+}
+
+function countFailure(exchange: Exchange, route: RouteTable, outcome: OutcomeName): void {
+  const counters = countersOf(route);
+  counters.failedMs = performance.now();
+  const isInTable = exchange.pool !== null && classOfOutcome(outcome) !== null;
+  if (isInTable) return;
+  const kind = OF_NODE.includes(outcome) ? ANY_REQUEST : routeKind(counters.id);
+  exchange.client.stats.evidence.failed(route, { outcome, client: clientOf(exchange), kind });
 }
 
 /**
@@ -41,22 +55,20 @@ export function countEvidence(exchange: Exchange, route: RouteTable, counters: R
  */
 export function countFetch(exchange: Exchange, route: RouteTable, pool = poolOf(exchange)) {
   const { stats } = exchange.client;
-  const [client, kind] = [clientOf(exchange), kindOf(exchange)];
   return (outcome: OutcomeName): void => {
     const counters = stats.route(route);
     counters.tested(pool);
-    if (isSuccess(outcome)) stats.evidence.worked(counters.id, [ANY_REQUEST, poolKind(pool), kind]);
     if (!OUTCOMES[outcome].isFailure) return;
     counters.note('failed');
     counters.blame(pool);
-    stats.evidence.failed(route, { outcome, client, pool, kind, isHidden: true });
   };
 }
 
 /** Returns null unless the response of a backend has begun without an error. */
 export function openResponse(exchange: Exchange): Served | null {
   const { route, backend, status, reason, startedMs, cache } = exchange;
-  if (route === null || backend === null || status === 0 || status >= 400 || reason !== '') return null;
+  if (route === null || backend === null || status === 0 || status >= 300 || reason !== '') return null;
   if (cache?.hidesFailure === true) return null;
-  return { route, startedMs, kinds: () => [ANY_REQUEST, poolKind(backend.pool), kindOf(exchange)] };
+  const kinds = () => [ANY_REQUEST, routeKind(countersOf(route).id), poolKind(backend.pool)];
+  return { route, startedMs, client: () => clientOf(exchange), kinds };
 }

@@ -11,7 +11,7 @@ const FILTER = 'type when forPool';
 
 /** By the name of the field that holds the object, or for a filter, by its type. */
 const LISTS: Readonly<Record<string, string>> = {
-  app: `app hosts renamedFrom filters public routes probes pools certificates certificate acme plainHttp httpPort httpsPort address ${POOL}`,
+  app: `app hosts renamedFrom filters public routes probes pools certificates certificate acme alerts plainHttp httpPort httpsPort address ${POOL}`,
 
   probes: 'path host headersSecret status text',
 
@@ -49,6 +49,8 @@ const LISTS: Readonly<Record<string, string>> = {
   response: 'remove set setIfAbsent append statuses statusClasses',
   timeouts: 'idleMs uploadMs requestMs tunnelMs',
   buffering: 'request response',
+
+  alerts: 'failureRatio afterMs muted',
 
   certificates: 'name certPem keyPem acme',
   acme: 'domains email directory ca challenge profile eab',
