@@ -1,25 +1,21 @@
-/** Tests the kinds of requests, and the bounded list of failures. */
+/** Tests the kinds, the patterns of paths, and the bounded list of failures. */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import {
   addFailures,
   type Failures,
-  familiesOf,
   groupKind,
   poolOfKind,
-  requestKind,
+  pathPattern,
   sortOf,
   withoutPath,
 } from './evidence.ts';
 
 it.each([
-  ['GET', '/orders/7f3?sig=secret', false, 'GET /orders/*?', 'GET /orders/**,GET **'],
-  ['POST', '/api/v2/cart', false, 'POST /api/v2/cart', 'POST /api/v2/**,POST **'],
-  ['GET', '/assets/app-3f9a1.js?v=2', false, 'GET /assets/*.js?', 'GET /assets/**.js,GET **.js'],
-  ['GET', '/live', true, 'UPGRADE /live', 'UPGRADE /**,UPGRADE **'],
-])('names the kind of %s %s', (...row) => {
-  const [method, target, isUpgrade, kind, family] = row;
-  expect([requestKind(method, target, isUpgrade), familiesOf(kind).join()]).toEqual([kind, family]);
+  ['/orders/7f3', '/orders/*'],
+  ['/api/v2/cart', '/api/v2/cart'],
+])('removes the IDs from %s', (path, expected) => {
+  expect(pathPattern(path)).toBe(expected);
 });
 
 it('hides the path of a group, and keeps its pool', () => {

@@ -103,7 +103,6 @@ const PATH_MAX_SEGMENTS_COUNT = 8;
 const PATH_READ_MAX_CHARS = 512;
 /** A word with one short number that touches a letter, such as `oauth2`, `2fa` or `intro.mp4`, or the version of an API. */
 const NAME_WITH_DIGITS = /^(?:(?:[a-z._-]{0,15}[a-z]\d\d?|\d\d?[a-z])[a-z._-]{0,15}|v\d(?:\.|alpha|beta)\d)$/;
-const EXTENSION = /\.[a-z]\w{0,4}(?=\??$)/i;
 
 const cut = (text: string, maxChars: number): string => (text.length > maxChars ? `${text.slice(0, maxChars)}…` : text);
 const isIdSegment = (segment: string): boolean => /\d/.test(segment) && !NAME_WITH_DIGITS.test(segment);
@@ -114,21 +113,4 @@ export function pathPattern(path: string): string {
     .split('/', PATH_MAX_SEGMENTS_COUNT + 2)
     .map((segment, at) => (at > PATH_MAX_SEGMENTS_COUNT ? '…' : isIdSegment(segment) ? '*' : segment));
   return cut(segments.join('/'), PATH_MAX_CHARS);
-}
-
-/** Returns a text such as `GET /images/*.png`, `GET /search?` or `UPGRADE /live`. It has no IDs and no query. */
-export function requestKind(method: string, target: string, isUpgrade: boolean): string {
-  const [path = '', query] = target.split('?', 2);
-  const pattern = pathPattern(path);
-  const extension = pattern.endsWith('*') ? (EXTENSION.exec(path)?.[0] ?? '') : '';
-  return `${isUpgrade ? 'UPGRADE' : cut(method, 20)} ${pattern}${extension}${query === undefined ? '' : '?'}`;
-}
-
-/** Returns the names for all kinds that are like this one, the narrowest first: `GET /shop/**.png` and `GET **.png`. */
-export function familiesOf(kind: string): string[] {
-  const [word = '', path = ''] = kind.split(' ');
-  if (word === 'client') return [ANY_CLIENT];
-  if (!path.startsWith('/')) return [];
-  const extension = EXTENSION.exec(path)?.[0] ?? '';
-  return [`${word} ${path.slice(0, path.lastIndexOf('/'))}/**${extension}`, `${word} **${extension}`];
 }
