@@ -26,7 +26,7 @@ const isCritical = ({ severity }: Problem): boolean => severity === 'critical';
 const hasCritical = (site: Site): boolean => site.problems.values().some(isCritical);
 const keyOf = ({ code, subject }: Problem): string => `${code} ${subject}`;
 
-/** Takes the part of a message that concerns the app. Nothing is critical unless the app has had a fault. */
+/** Takes the part of a message that concerns the app. Nothing is critical unless the app has had a fault, or only a failing bot. */
 export function notify(site: Site, problems: readonly Problem[], ended: readonly Problem[]): void {
   for (const problem of ended) {
     site.note(`the pager says ENDED ${keyOf(problem)}`);
@@ -36,7 +36,8 @@ export function notify(site: Site, problems: readonly Problem[], ended: readonly
     site.note(`the pager says ${problem.severity} ${keyOf(problem)}: ${problem.summary}`);
     const isNew = site.problems.get(keyOf(problem))?.severity !== 'critical';
     site.problems.set(keyOf(problem), problem);
-    const hasFault = !site.intent.isSound || performance.now() - site.unsoundMs < LATE_MESSAGE_MS;
+    const hasFault =
+      !site.intent.isSound || site.crowd === 'bot' || performance.now() - site.unsoundMs < LATE_MESSAGE_MS;
     if (isNew && isCritical(problem) && !hasFault)
       site.report(
         new Broken('truthful', `${problem.code} is critical, although visitors are served: ${problem.summary}`),
@@ -159,6 +160,8 @@ export async function night(site: Site, [robot]: readonly string[]): Promise<voi
   await site.until(2 * NIGHT_MS, () => !site.company.isDisturbed);
   const startsMs = [...site.company.serving.values()];
   if (startsMs.every((atMs) => atMs > startMs)) await site.pass(Math.max(...startsMs) + NIGHT_MS - performance.now());
+  // The message about a bot that has failed alone may still be on its way.
+  if (robot === 'bot') site.unsoundMs = performance.now();
   site.crowd = 'everybody';
   await site.confirm('served');
 }

@@ -1,15 +1,7 @@
 /** Tests the kinds, the patterns of paths, and the bounded list of failures. */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import {
-  addFailures,
-  type Failures,
-  groupKind,
-  poolOfKind,
-  pathPattern,
-  sortOf,
-  withoutPath,
-} from './evidence.ts';
+import { addFailures, type Failures, groupKind, poolOfKind, pathPattern, sortOf, withoutPath } from './evidence.ts';
 
 it.each([
   ['/orders/7f3', '/orders/*'],

@@ -36,6 +36,7 @@ export interface Failing {
   readonly sinceMs: number;
   /** The end of the latest slice with failures at which the rule has held. */
   readonly foundMs: number;
+  /** The shortest window in which it has held. */
   readonly windowMs: number;
   /** False until the failures have lasted for `afterMs`. */
   readonly hasLasted: boolean;
@@ -125,7 +126,11 @@ export class SiteAccount {
       const failing = renew(known, rule, verdict, afterMs);
       noteSuccesses(failing, latest.tally);
       this.#failing.set(rule, failing);
-    } else if (known !== undefined && this.#hasStopped(known, verdict, latest.endMs) && this.#mayEnd(known, latest.endMs)) {
+    } else if (
+      known !== undefined &&
+      this.#hasStopped(known, verdict, latest.endMs) &&
+      this.#mayEnd(known, latest.endMs)
+    ) {
       this.#failing.delete(rule);
       this.#endedMs.set(rule, latest.endMs);
     }
@@ -167,7 +172,7 @@ function renew(known: Failing | undefined, rule: RuleName, verdict: Verdict, aft
   return {
     sinceMs,
     foundMs,
-    windowMs,
+    windowMs: Math.min(windowMs, known?.windowMs ?? windowMs),
     hasLasted: known?.hasLasted === true || foundMs - sinceMs >= afterMs,
     awaits: [...kept, ...awaitedKinds(rule, verdict, kept.map(sortOf))],
     worked: new Set(),

@@ -107,7 +107,7 @@ export function judge(rule: RuleName, slices: readonly Slice[], nowMs: number, f
   const observedMs = nowMs - (slices.at(-1)?.endMs ?? nowMs) + SLICE_MS;
   for (const windowMs of WINDOWS_MS) {
     const [whole, latterHalf] = [aged(0, windowMs), aged(0, windowMs / 2)];
-    const selection = select(rule, windowMs, whole, latterHalf);
+    const selection = select(rule, windowMs, whole, [latterHalf, aged(0, windowMs / 6)]);
     const failures = selection.failuresIn(whole);
     // Nothing has failed in the part of the window that precedes the slices. It is taken to have had as much traffic.
     const observedRatio = ratio * Math.max(1, windowMs / observedMs);
@@ -121,11 +121,12 @@ export function judge(rule: RuleName, slices: readonly Slice[], nowMs: number, f
   return null;
 }
 
-function select(rule: RuleName, windowMs: number, whole: readonly Slice[], latterHalf: readonly Slice[]): Selection {
+/** Routine failures count if most requests fail in each of the `recent` periods. */
+function select(rule: RuleName, windowMs: number, whole: readonly Slice[], recent: readonly Slice[][]): Selection {
   // A monitor of certificates leaves after each handshake, but not ten times a minute.
   const counts = (row: Failures): boolean =>
     RULES[rule](row) && (row.reason !== 'handshake-failed' || windowMs === MINUTE_MS);
   const all = new Selection(whole, counts);
-  if (rule === 'leaving' || all.ratioIn(latterHalf) >= ROUTINE_RATIO) return all;
+  if (rule === 'leaving' || recent.every((period) => all.ratioIn(period) >= ROUTINE_RATIO)) return all;
   return new Selection(whole, (row) => counts(row) && !ROUTINE.includes(row.reason));
 }
