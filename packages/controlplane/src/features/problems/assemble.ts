@@ -111,7 +111,7 @@ export function mergeProblems(sources: Sources): Problem[] {
 
 function isMuted({ id, code, subject }: Candidate, { muted = [], isMutedSite, sitesOf }: Sources): boolean {
   if (muted.includes(id) || muted.includes(code)) return true;
-  if (isAboutTraffic(code)) return isMutedSite?.(subject) === true;
+  if (isAboutTraffic(code) || code === 'probe-failing') return isMutedSite?.(subject) === true;
   const sites = (OF_POOL.test(code) && sitesOf?.(subject.split('/')[0] ?? '')) || [];
   const isSiteMuted = (site: string): boolean =>
     muted.includes(problemId('site-failing', site)) || isMutedSite?.(site) === true;

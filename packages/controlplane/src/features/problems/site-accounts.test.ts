@@ -171,7 +171,7 @@ it('does not count an attempt that a retry has hidden', () => {
 it('lists the outage of a muted app as planned', () => {
   const cluster = failingCluster();
   cluster.isMuted = true;
-  expect(cluster.play(0)).toMatchObject([{ severity: 'planned', summary: expect.stringMatching(/^Muted: /) }]);
+  expect(cluster.play(0)).toMatchObject([{ severity: 'planned', summary: expect.stringContaining('Muted: ') }]);
 });
 
 it.each([

@@ -17,7 +17,7 @@ import { invalidApps } from '../input/parse.ts';
 import { inheritanceWarnings } from '../owners/new-team.ts';
 import { withOwnership } from '../owners/records.ts';
 import { planApp, planDeletion, planMaintenance } from './plan-app.ts';
-import { checkNames, refuseEarlyProbes, reviewTargets } from './review.ts';
+import { checkNames, refuseEarlyFields, reviewTargets } from './review.ts';
 import { type LiveRoutes, routesOfApps } from '../resources/site.ts';
 import type { AppRecord } from '../state/commands.ts';
 import { namesIn } from '../state/rows.ts';
@@ -61,7 +61,7 @@ export function proposeApps(state: ReadonlyState, wishes: readonly Wish[], optio
       repeated.map(({ prefix }) => ({ path: joinPath(prefix, 'app'), message: 'this app is given twice' })),
     );
   refuseConflicts(wishes.flatMap(({ app, prefix }) => hostConflicts(batch, app).map(within(prefix))));
-  refuseEarlyProbes(state, wishes);
+  refuseEarlyFields(state, wishes);
   refuseAddedLogins(
     state,
     wishes.flatMap((wish) => addedLoginsOfApp(batch, wish)),

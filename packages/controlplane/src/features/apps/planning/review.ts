@@ -50,11 +50,18 @@ export function checkNames(batch: Batch, wishes: readonly Wish[], targets: reado
 }
 
 /** The state machine does not read the file of an app, and a node of the previous release could not plan it again. */
-export function refuseEarlyProbes(state: ReadonlyState, wishes: readonly Wish[]): void {
+export function refuseEarlyFields(state: ReadonlyState, wishes: readonly Wish[]): void {
   const level = clusterLevel(state);
-  const message = `needs feature level ${LEVEL_OF.appProbes}, but the cluster has ${level}; finish its upgrade`;
-  const early = level < LEVEL_OF.appProbes ? wishes.filter(({ app }) => app.probes !== undefined) : [];
-  if (early.length > 0) throw invalidApps(early.map(({ prefix }) => ({ path: joinPath(prefix, 'probes'), message })));
+  const fields = [
+    ['probes', LEVEL_OF.appProbes],
+    ['alerts', LEVEL_OF.appAlerts],
+  ] as const;
+  const errors = fields.flatMap(([field, needed]) => {
+    const message = `needs feature level ${needed}, but the cluster has ${level}; finish its upgrade`;
+    const early = level < needed ? wishes.filter(({ app }) => app[field] !== undefined) : [];
+    return early.map(({ prefix }) => ({ path: joinPath(prefix, field), message }));
+  });
+  if (errors.length > 0) throw invalidApps(errors);
 }
 
 export interface Review {
