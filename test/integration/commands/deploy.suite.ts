@@ -229,7 +229,8 @@ it('continues after its only server has died, and claims nothing about that node
     await n1.waitReady();
   });
   const result = await run('deploy api -- sh -c', `[ $FLOTILLA_BACKEND = b2 ] || kill -9 ${n1.process.pid}`);
-  expect(result).toMatchObject(printed('api/b2 is in service on n2, n3\ndeployed b1, b2'));
+  expect(result).toMatchObject(printed('api/b2 is in service on n2, n3\nunproven: pool api had too few'));
+  expect(result).toMatchObject(printed('deployed b1, b2'));
   expect(result.stderr).toContain('not waiting for n1');
   expect((await call('PATCH', path('b1'), { state: 'maintenance' })).body.unconfirmed).toContain('n1');
 });

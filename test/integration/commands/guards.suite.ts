@@ -250,7 +250,7 @@ it('undoes a shift to a pool that lacks a page which no probe requests, and repo
   await cluster.nodes[0]!.call('PUT', '/v1/pools/lossy', { body: { health: { protocol: 'none' }, backends } });
   await Promise.all(['lost', 'lost/page'].map(startTraffic));
   const shifting = run('shift', 'lost', '--to', 'lossy', '--steps', '50,100', '--guard', '1m');
-  await expectRun(shifting, 1, /undone .*\(4xx\)\n.*GET \/lost\/page\/: .* got a 404/);
+  await expectRun(shifting, 1, /undone .*\(4xx\)\n.*GET: .* were missing[^]*--accept \/lost\/page/);
   await untilServed('lost', 'b1');
   const isProblem = async () => JSON.stringify(await read('/v1/problems')).includes('shift to pool lossy');
   await waitFor('the problem', isProblem);

@@ -17,10 +17,10 @@ const rule = (name: string, file: string, change: readonly [string, string], tes
 const pageRule = (name: string, change: readonly [string, string], title: string): Mutation =>
   mutation(name, `${PAGES}.ts`, change, { file: `${PAGES}.test.ts`, title });
 const trafficRule = (name: string, file: string, change: readonly [string, string], title = ''): Mutation =>
-  mutation(name, `${TRAFFIC}/${file}.ts`, change, { file: `${TRAFFIC}/traffic-verdict.test.ts`, title });
+  mutation(name, `${TRAFFIC}/${file}.ts`, change, { file: `${TRAFFIC}/step.test.ts`, title });
 
-const kindRule = (name: string, change: readonly [string, string], title: string): Mutation =>
-  mutation(name, `${TRAFFIC}/kinds.ts`, change, { file: `${TRAFFIC}/kinds.test.ts`, title });
+const worseRule = (name: string, file: string, change: readonly [string, string], title: string): Mutation =>
+  mutation(name, `${TRAFFIC}/${file}.ts`, change, { file: `${TRAFFIC}/worse.test.ts`, title });
 
 /** Removes a statement or a part of a condition. */
 const without = (text: string): [string, string] => [text, ''];
@@ -96,19 +96,27 @@ const REAL_REQUESTS = [
     ['if (!needsProof || watch.isProven(latest)) return;', 'return;'],
     rejection('demands real requests'),
   ),
-  ...['errors', 'slow', 'hanging', 'abandoned', '4xx', 'redirects'].map((signal) =>
-    trafficRule(`ignores the signal ${signal}`, 'traffic-verdict', [
-      '!accepted.includes(accept)',
-      `accept !== '${signal}' && !accepted.includes(accept)`,
-    ]),
+  ...['error', 'hang', 'denied', 'refused', 'redirect', 'missing', 'moved', 'borrowed'].map((result) =>
+    worseRule(
+      `ignores the class ${result}`,
+      'worse',
+      ['counts[result] === 0', `result === '${result}' || counts[result] === 0`],
+      'stops a release',
+    ),
   ),
-  kindRule('accepts a kind that has stopped working', ['own === undefined))', 'true))'], 'begins to hang later'),
-  kindRule('accepts the loss of uploads', ['!isLost ||', 'true ||'], 'has lost its uploads'),
-  kindRule('rejects renamed images', without(' || before.lost > 0'), 'has renamed its images'),
-  kindRule('rejects a single odd request', without('count > 1 && '), 'after a single error'),
+  trafficRule('ignores an avoided server', 'step', without(', ...findAvoided(traffic, inspection)'), 'stays avoided'),
+  worseRule('rejects renamed images', 'worse', never("result === 'borrowed'"), 'has renamed its images'),
+  worseRule('rejects a release for a bot', 'worse', ['? worst : null', '? null : null'], 'all the errors of a bot'),
+  worseRule('ignores what the old servers share', 'worse', ['[meanwhile, ...peers]', 'peers'], 'both releases begin'),
+  rule(
+    'takes the servers of an earlier --only as the baseline',
+    'deployment',
+    without(', ...history.partial'),
+    rejection('an earlier --only'),
+  ),
   trafficRule(
     'waits for an old server that has stopped working',
-    'traffic-verdict',
+    'step',
     without('haveAllStopped || '),
     'serves nothing after a few errors',
   ),
@@ -166,7 +174,7 @@ const REJECTION = [
   rule(
     'begins a repeated deployment with another server',
     'deployment',
-    ['servers.inOrder(selected(this.#run, inventory), unfinished, suspects)', 'selected(this.#run, inventory)'],
+    ['servers.inOrder(selected(this.#run, inventory), unfinished, touched)', 'selected(this.#run, inventory)'],
     leftovers('begins with the servers of an interrupted run'),
   ),
   rule(

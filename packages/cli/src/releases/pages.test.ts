@@ -86,6 +86,13 @@ it.each([
   expect(pages.comparePage(now.grades, before.grades, [before.grades])).toBe(verdict);
 });
 
+it('counts a file as lost if it does not exist and is not accepted, but not if it needs a login', () => {
+  const details = { '/a.js': 'status 404', '/b.js': 'an HTML page', '/c.js': 'status 401', '/d.js': 'status 404' };
+  const missingFiles = Object.entries(details).map(([path, detail]) => ({ path, detail }));
+  const result = pages.resultOf(probe(200, { followed: { movedTo: null, missingFiles } }));
+  expect(pages.unacceptedLosses(result, ['/d.js'])).toEqual(['/a.js', '/b.js']);
+});
+
 it('names the target of a redirect and the first missing file', () => {
   expect(loaded('/install.php', '/a.js', '/b.js', '/c.js').text).toBe(
     'status 200 after a redirect to /install.php, but its file /a.js gets status 404, and 2 more are missing',

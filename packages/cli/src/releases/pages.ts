@@ -105,6 +105,8 @@ export interface PageResult {
   readonly text: string;
   /** The server may still be starting, so that it deserves the whole timeout. */
   readonly mayBeLoading?: boolean;
+  /** The scripts and style sheets that the page names, and that do not exist. */
+  readonly lostFiles?: readonly string[];
 }
 
 export const failedWith = (status: Grade): Grades => ({ status, place: GRADES.none, files: GRADES.none });
@@ -129,8 +131,13 @@ export function resultOf({ ok, status, detail, followed }: BackendProbe): PageRe
       files: Math.max(0, GRADES.good - missingFiles.length) as Grade,
     },
     text: missing === undefined ? text : `${text}, but its file ${missing.path} gets ${missing.detail}${more}`,
+    lostFiles: missingFiles.flatMap(({ path, detail }) => (/^status (?!404|410)/.test(detail) ? [] : path)),
   };
 }
+
+/** Such a file rejects a release even if the previous one lacks it too, because no visitor can get it. */
+export const unacceptedLosses = ({ lostFiles = [] }: PageResult, accepted: readonly string[]): string[] =>
+  lostFiles.filter((path) => !accepted.includes(path));
 
 export const mayBeLoading = (status: number | null): boolean => status === null || LOADING_STATUSES.has(status);
 

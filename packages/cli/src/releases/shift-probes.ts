@@ -26,6 +26,8 @@ interface Question {
   readonly id: string;
   readonly page: pages.Page;
   text?: string;
+  /** The value of `--accept` that would excuse it. */
+  path?: string;
 }
 
 /** Throws if the new pool serves a page worse than the old one, or fails a probe of the app. */
@@ -50,8 +52,11 @@ export async function probeShift(client: ApiClient, shift: Shift, options: Probe
     const results = olds.slice(0, OLD_SERVERS_COUNT).map((old) => prober.page({ pool: from, id: old }, page));
     const old = (await Promise.all(results)).filter((result) => result !== null);
     const better = old.find(({ grades }) => pages.comparePage(now.grades, grades, []) === 'worse');
+    const [lost] = pages.unacceptedLosses(now, accept);
+    question.path = better === undefined && lost !== undefined ? lost : page.path;
     if (better !== undefined)
       question.text = `${request} gets ${now.text} from ${to}/${id}; pool ${from} responds with ${better.text}`;
+    else if (lost !== undefined) question.text = `${request} gets ${now.text} from ${to}/${id}`;
     else if (pages.isBroken(now.grades)) unproven.add(`${request} gets ${now.text}, but pool ${from} is no better`);
   };
   let open = news.slice(0, NEW_SERVERS_MAX_COUNT).flatMap((id) => wanted.map((page): Question => ({ id, page })));
@@ -62,7 +67,7 @@ export async function probeShift(client: ApiClient, shift: Shift, options: Probe
     roundsCount++;
   };
   await poll(round, { everyMs: ROUND_PAUSE_MS, until: () => open.length === 0 || roundsCount === ROUNDS_COUNT });
-  const worse = open.map(({ page, text = '' }) => ({ text, path: page.path }));
+  const worse = open.map(({ page, text = '', path = page.path }) => ({ text, path }));
   if (worse.length > 0) throw await refuse(client, { from, to }, `serves worse than pool ${from}`, worse);
   const shifted = new Set(routes.map(({ listener, key }) => `${listener}/${key}`));
   const verdicts = await runAppProbes(news, async (id) => {

@@ -54,8 +54,8 @@ export class Baseline {
    */
   spread(group: string, counts: Counts): [group: string, counts: Counts][] {
     this.#refresh();
-    const normal = group === UNGROUPED ? ['hang'] : (this.#normal.get(group) ?? []);
-    const passed = normal.length > 0 ? { ...counts, ...Object.fromEntries(normal.map((name) => [name, 0])) } : counts;
+    const normal = group === UNGROUPED ? (['hang'] as const) : (this.#normal.get(group) ?? []);
+    const passed = normal.length > 0 ? withoutClasses(counts, normal) : counts;
     return [[group, counts], ...[...widerGroups(group), ALL].map((wider): [string, Counts] => [wider, passed])];
   }
 
@@ -71,6 +71,14 @@ export class Baseline {
         addResponses(groups.getOrInsertComputed(group, noResponses), counts);
     this.#groups = new Map([...groups, ...paths]);
   }
+}
+
+/** Returns the counts as if the requests with these results had not been sent. */
+export function withoutClasses(counts: Counts, results: readonly (keyof Counts)[]): Counts {
+  const rest = { ...counts };
+  for (const result of results) [rest.total, rest[result]] = [Math.max(0, rest.total - counts[result]), 0];
+  if (counts.total > 0) rest.squares *= rest.total / counts.total;
+  return rest;
 }
 
 function normalClassesOf(counts: Counts): ResponseClass[] {

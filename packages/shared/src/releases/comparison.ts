@@ -1,6 +1,14 @@
 /** Collects the responses of two releases, or those before and after a change, and applies the rule. Time is a parameter. */
-import { groupPath, isScriptPath, parseGroup, type ResponseRow, widerGroups } from '../responses/index.ts';
-import { ALL, Baseline, UNGROUPED } from './baseline.ts';
+import {
+  addResponses,
+  groupPath,
+  isScriptPath,
+  noResponses,
+  parseGroup,
+  type ResponseRow,
+  widerGroups,
+} from '../responses/index.ts';
+import { ALL, Baseline, UNGROUPED, withoutClasses } from './baseline.ts';
 import { Timeline } from './timeline.ts';
 import { type BadResult, type Circumstances, findWorse, type Strength, type Worse } from './worse.ts';
 
@@ -19,6 +27,7 @@ export const BAD_RESULTS: Readonly<Record<BadResult, { accept: Acceptable; text:
   moved: { accept: 'redirects', text: 'got a permanent redirect' },
 };
 
+const PEERS_MAX_COUNT = 2;
 const RANKS: Readonly<Record<Strength, number>> = { certain: 3, likely: 2, possible: 1, unproven: 0 };
 
 export interface Finding extends Worse {
@@ -68,9 +77,12 @@ export class Comparison {
   /** Returns the signs that the new release is worse, the strongest first. */
   findings(circumstances: Circumstances): Finding[] {
     const { before, meanwhile } = this;
-    const find = (after: Timeline): Worse[] =>
-      findWorse({ before, meanwhile, after }, circumstances).filter((worse) => !this.#isAccepted(worse, after));
     const servers = [...this.#byServer].reverse();
+    const find = (after: Timeline): Worse[] => {
+      const others = after === this.after ? [] : servers.flatMap(([, own]) => (own === after ? [] : own));
+      const releases = { before, meanwhile, after, peers: others.slice(0, PEERS_MAX_COUNT) };
+      return findWorse(releases, circumstances).filter((worse) => !this.#isAccepted(worse, after));
+    };
     const together = find(this.after).map((worse) => ({
       ...worse,
       servers: servers.flatMap(([id, own]) => (own.sum(worse.group, worse.sinceMs)[worse.result] > 0 ? id : [])),
@@ -107,15 +119,11 @@ export class Comparison {
 
 export const isScriptRow = ([, group]: ResponseRow): boolean => isScriptPath(parseGroup(group).path);
 
-/** Returns the row as if the requests with these results had not been sent. */
-export function withoutResults(row: ResponseRow, results: readonly BadResult[]): ResponseRow {
-  const [client, group, counts] = row;
-  const { total = 0, squares = 0 } = counts;
-  const rest = Math.max(0, total - results.reduce((sum, result) => sum + (counts[result] ?? 0), 0));
-  if (rest === total) return row;
-  const removed = Object.fromEntries(results.map((result) => [result, 0]));
-  return [client, group, { ...counts, ...removed, total: rest, squares: (squares * rest) / total }];
-}
+export const withoutResults = ([client, group, counts]: ResponseRow, results: readonly BadResult[]): ResponseRow => [
+  client,
+  group,
+  withoutClasses(addResponses(noResponses(), counts), results),
+];
 
 /** A wider group adds nothing to a narrower one, unless it is stronger evidence or concerns more servers. */
 function narrowest(findings: readonly Finding[]): Finding[] {

@@ -97,7 +97,7 @@ export class PoolTraffic {
   }
 
   #mayBeMissing(row: ResponseRow): boolean {
-    if (row[2].missing === undefined) return false;
+    if (!row[2].missing) return false;
     if (isScriptRow(row)) return !this.hasOldFiles;
     return this.#servedPaths !== undefined && isAddedPath(row[1], this.comparison.before, this.#servedPaths);
   }

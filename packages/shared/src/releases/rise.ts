@@ -25,6 +25,8 @@ export interface Rise extends Share {
   readonly lastMs: number;
   /** Chances must be multiplied by this. */
   readonly chanceFactor: number;
+  /** The last third of the time. `latest` reaches further back if that has too few requests. */
+  readonly recent: Share;
   readonly latest: Share;
   readonly earlier: Share;
 }
@@ -68,10 +70,12 @@ export function findRise(samples: readonly Sample[], limit: number, nowMs: numbe
   const bad = period.filter((sample) => sample.bad > 0);
   const [firstMs, lastMs] = [bad[0]?.atMs ?? nowMs, bad.at(-1)?.atMs ?? nowMs];
   const sinceMs = nowMs - Math.max(LATEST_MS, (nowMs - firstMs) * LATEST_RATIO);
-  const latest = latestOf(period, sinceMs, LATEST_EXPECTED_COUNT / ratioOf(best));
+  // The share between the first and the last bad response. The first has only marked the beginning.
+  const during = period.filter(({ atMs }) => atMs > firstMs && atMs <= lastMs);
+  const latest = latestOf(period, sinceMs, LATEST_EXPECTED_COUNT / ratioOf(latestOf(during, -Infinity, 0)));
   const earlier = { bad: best.bad - latest.bad, total: best.total - latest.total };
   const chanceFactor = best.at > 0 ? PICKED_FACTOR : 1;
-  return { ...best, firstMs, lastMs, chanceFactor, latest, earlier };
+  return { ...best, firstMs, lastMs, chanceFactor, latest, earlier, recent: latestOf(period, sinceMs, 0) };
 }
 
 /** Sums the samples since some time, and earlier ones until there are enough requests. */

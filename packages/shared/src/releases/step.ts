@@ -1,6 +1,7 @@
 /** Decides whether one step of a rolling deployment stops, waits or continues. */
 import * as rule from '../harm-rule.ts';
 import { parseGroup, widerGroups } from '../responses/index.ts';
+import { ALL } from './baseline.ts';
 import { type Acceptable, BAD_RESULTS, describeFinding, type Finding } from './comparison.ts';
 import { awaitsGroup } from './coverage.ts';
 import type { PoolTraffic } from './pool-traffic.ts';
@@ -12,6 +13,8 @@ const AFTER_ERROR_MS = 3_000;
 /** How long to wait for enough requests on a quiet site, and how long before the last old server goes. */
 const QUIET_MS = 5_000;
 const QUIET_LAST_CHANCE_MS = 10_000;
+/** If each server has had this many requests, a common group that has not reached them will arrive soon. */
+const BUSY = { requestsCount: 40, lastChanceMs: 20_000 };
 /** How long a step waits for a doubt if it is not the last old server that is at stake. */
 const LIKELY_MS = 60_000;
 const POSSIBLE_MS = rule.RISE_MS + rule.LATEST_MS;
@@ -75,12 +78,12 @@ export function inspect(traffic: PoolTraffic, inspection: Inspection): Regressio
   return [...findings, ...findAvoided(traffic, inspection)];
 }
 
-function waitOf({ strength, result, bad }: Finding, lastOld: LastOld): number {
+function waitOf({ strength, result, observations, isOutage }: Finding, lastOld: LastOld): number {
   if (strength === 'certain' || strength === 'unproven') return 0;
   if (lastOld !== null) return DOUBT_MAX_MS;
   if (strength === 'likely') return LIKELY_MS;
-  if (result !== 'error') return 0;
-  return bad > 1 ? POSSIBLE_MS : AFTER_ERROR_MS;
+  if (result !== 'error' && !isOutage) return 0;
+  return observations > 1 ? POSSIBLE_MS : AFTER_ERROR_MS;
 }
 
 /** Returns the path that has most of the bad responses of a finding. One with an ID stands for many pages. */
@@ -89,7 +92,7 @@ function pageOf({ comparison: { after } }: PoolTraffic, { group, result, bad, si
   const main = narrowest.find(
     (each) =>
       parseGroup(each).level === 'path' &&
-      [each, ...widerGroups(each)].includes(group) &&
+      [each, ...widerGroups(each), ALL].includes(group) &&
       after.sum(each, sinceMs)[result] > bad / 2,
   );
   return main === undefined ? undefined : parseGroup(main).path;
@@ -119,6 +122,8 @@ export function hasEnough(traffic: PoolTraffic, id: string, lastOld: LastOld): b
 interface Evidence {
   /** Each server of the step has had enough requests in each pool with traffic. */
   readonly isEnough: boolean;
+  /** The fewest that one of them has had. */
+  readonly requestsCount: number;
   readonly lastOld: LastOld;
   readonly waitedMs: number;
 }
@@ -126,14 +131,15 @@ interface Evidence {
 /** Returns the findings that stop the deployment, or else whether it may continue. */
 export function decide<F extends Pick<Regression, 'strength' | 'waitMs'>>(
   findings: readonly F[],
-  { isEnough, lastOld, waitedMs }: Evidence,
+  { isEnough, requestsCount, lastOld, waitedMs }: Evidence,
 ): F[] | 'wait' | 'continue' {
   const due = findings.filter(({ waitMs }) => waitedMs >= waitMs);
   const stopping = due.filter(({ strength }) => strength === 'certain' || strength === 'likely');
   if (stopping.length > 0) return stopping;
   if (due.length < findings.length || waitedMs < WATCH_MIN_MS) return 'wait';
   if (isEnough) return 'continue';
-  return waitedMs < (lastOld === 'out' ? QUIET_LAST_CHANCE_MS : QUIET_MS) ? 'wait' : 'continue';
+  const lastChanceMs = requestsCount >= BUSY.requestsCount ? BUSY.lastChanceMs : QUIET_LAST_CHANCE_MS;
+  return waitedMs < (lastOld === 'out' ? lastChanceMs : QUIET_MS) ? 'wait' : 'continue';
 }
 
 /**

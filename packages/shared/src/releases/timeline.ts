@@ -5,7 +5,6 @@ import {
   noResponses,
   type ResponseCounts,
   type ResponseRow,
-  ResponseTable,
 } from '../responses/index.ts';
 import type { Baseline } from './baseline.ts';
 
@@ -30,9 +29,11 @@ export interface Point {
 
 export class Timeline {
   readonly groups = new Map<string, Point[]>();
+  /** The sum of the points of each group. */
+  readonly totals = new Map<string, ResponseCounts>();
   readonly #baseline: Baseline;
-  /** The same responses without their groups. */
-  readonly #clients = new ResponseTable();
+  /** The first two clients that have had a response that is not bad. */
+  readonly #served = new Set<string>();
   #lastMs: number | undefined;
 
   constructor(baseline: Baseline) {
@@ -43,32 +44,32 @@ export class Timeline {
   add(rows: readonly ResponseRow[], atMs: number): void {
     const burstsCount = Math.max(1, Math.floor((atMs - (this.#lastMs ?? atMs)) / BURST_MS));
     this.#lastMs = atMs;
-    const byClient = new Map<string, ResponseCounts>();
     for (const [client, narrowest, added] of rows) {
       const own = addResponses(noResponses(), added);
-      addResponses(byClient.getOrInsertComputed(client, noResponses), own);
+      if (this.#served.size < 2 && (own.success > 0 || own.total > badResponsesIn(own))) this.#served.add(client);
       for (const [group, counts] of this.#baseline.spread(narrowest, own)) {
         const point = this.#pointOf(group, atMs, burstsCount);
         if (point === null) continue;
         addResponses(point.counts, counts);
+        addResponses(this.totals.getOrInsertComputed(group, noResponses), counts);
         if (client !== '' && badResponsesIn(counts) > 0) addClient(point, client, counts);
       }
     }
-    this.#clients.addRows(Array.from(byClient, ([client, counts]) => [client, 'any', counts]));
   }
 
-  /** Returns the sum of a group, optionally since some time and without one client. */
-  sum(group: string, sinceMs = -Infinity, leftOut: string | null = null): ResponseCounts {
+  /** Returns the sum of a group, optionally for a period and without one client. */
+  sum(group: string, sinceMs = -Infinity, leftOut: string | null = null, untilMs = Infinity): ResponseCounts {
     const sum = noResponses();
+    if (sinceMs === -Infinity && leftOut === null && untilMs === Infinity)
+      return addResponses(sum, this.totals.get(group) ?? {});
     for (const point of this.groups.get(group) ?? [])
-      if (point.atMs >= sinceMs) addResponses(sum, without(point, leftOut));
+      if (point.atMs >= sinceMs && point.atMs <= untilMs) addResponses(sum, without(point, leftOut));
     return sum;
   }
 
   /** Whether any other client has had a response that is not bad. */
   servesOthersThan(client: string): boolean {
-    const others = this.#clients.total(client);
-    return others.success > 0 || others.total > badResponsesIn(others);
+    return this.#served.size > Number(this.#served.has(client));
   }
 
   #pointOf(group: string, atMs: number, burstsCount: number): Point | null {

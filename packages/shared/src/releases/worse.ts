@@ -2,12 +2,20 @@
  * The rule for `deploy`, `shift` and guards: a release or change is worse if, in some group, a class has a clearly larger
  * share than it had before, and than the old servers have meanwhile. See README.md.
  */
-import { EVIDENCE_MIN_COUNT, ERRORS_MIN_COUNT, LATEST_MS, OUTAGE_MS, OUTAGE_RATIO, RISE_MS } from '../harm-rule.ts';
+import {
+  EVIDENCE_MIN_COUNT,
+  ERRORS_MIN_COUNT,
+  LATEST_MS,
+  OUTAGE_MS,
+  OUTAGE_RATIO,
+  RISE_MS,
+  TREND_MIN_COUNT,
+} from '../harm-rule.ts';
 import { noResponses, parseGroup, type ResponseClass, type ResponseCounts } from '../responses/index.ts';
 import { ALL, type Baseline, UNGROUPED } from './baseline.ts';
 import { chanceAbove, chanceBeyond, ratioOf, scaled, type Share } from './chance.ts';
 import { findRise, type Rise, samplesOf, worstClientOf } from './rise.ts';
-import type { Timeline } from './timeline.ts';
+import type { Point, Timeline } from './timeline.ts';
 
 /** `borrowed` stands for files that only the previous release has. */
 export type BadResult = Exclude<ResponseClass, 'success'> | 'borrowed';
@@ -33,6 +41,9 @@ export const DOUBT_MAX_MS = 180_000;
 /** How long a group in which nothing works has time to recover. */
 const HOPELESS_MS = 60_000;
 const HOPELESS_RATIO = 0.9;
+/** By this time, most members who were logged out have come back. */
+const LOGOUTS_MAX_MS = 150_000;
+const FADED_RATIO = 1 / 3;
 const SHORT_DOUBT_MS = RISE_MS + LATEST_MS;
 /** A group with this share of the requests is worth waiting for. */
 const COMMON_RATIO = 0.02;
@@ -51,6 +62,8 @@ export interface Worse extends Share {
   readonly result: BadResult;
   readonly strength: Strength;
   readonly before: Share;
+  /** How many of the bad responses are independent of each other. */
+  readonly observations: number;
   /** How many of the bad responses are independent of each other. */
   readonly observations: number;
   /** When the rise began. */
@@ -76,6 +89,8 @@ export interface Releases {
   /** Empty if there are no old servers. */
   readonly meanwhile: Timeline;
   readonly after: Timeline;
+  /** If `after` is a single server, some others with the same release. */
+  readonly peers: readonly Timeline[];
 }
 
 interface Suspect extends Releases, Circumstances {
@@ -113,11 +128,12 @@ export function isCommon({ groups }: Baseline, group: string): boolean {
 
 export function findWorse(releases: Releases, circumstances: Circumstances): Worse[] {
   const found: Worse[] = [];
-  for (const [group, points] of releases.after.groups) {
+  const common = { ...releases, ...circumstances };
+  for (const [group, counts] of releases.after.totals) {
     if (group !== ALL && !releases.before.groups.has(group)) continue;
     for (const result of BAD_RESULTS) {
-      if (!points.some(({ counts }) => counts[result] > 0) || !countsIn(group, result)) continue;
-      const worse = evaluate({ ...releases, ...circumstances, group, result });
+      if (counts[result] === 0 || !countsIn(group, result)) continue;
+      const worse = evaluate({ group, result, ...common });
       if (worse !== null) found.push(worse);
     }
   }
@@ -142,8 +158,7 @@ function evaluate(suspect: Suspect): Worse | null {
   ];
   const limit = isUnknown ? errorLimitOf(before, floor) : Math.max(floor, ratioOf(withNoise(before)));
 
-  const movedMs = affinity !== undefined && mayBeLogout(suspect) ? affinity.movedMs : -Infinity;
-  const points = after.groups.get(group)?.filter(({ atMs }) => atMs > movedMs) ?? [];
+  const points = pointsOf(suspect);
   const worst = worstClientOf(points, result);
   const leftOut = worst !== null && after.servesOthersThan(worst) ? worst : null;
   const rise = findRise(samplesOf(points, result, leftOut), limit, nowMs);
@@ -153,8 +168,8 @@ function evaluate(suspect: Suspect): Worse | null {
   // If the bad responses come in bursts, those of the previous release would have come in bursts too.
   const factor = rise.observations / rise.bad;
   const seen = scaled(rise, factor);
-  const neverWorks = result === 'error' && previous.success + previous.redirect > 0 && hasOnlyFailed(suspect);
-  const shared = sharedByOld(suspect, rise, leftOut);
+  const neverWorks = result === 'error' && previous.success + previous.redirect > 0 && hasOnly(suspect);
+  const shared = sharedByOthers(suspect, rise, leftOut).filter(({ bad }) => bad > (neverWorks ? 0 : 1));
   const usual = ratioOf(withNoise(shareOf(suspect.before.groups.get(ALL) ?? previous, result)));
   const references = isUnknown || neverWorks ? shared : [before, ...shared];
   const chance =
@@ -163,7 +178,9 @@ function evaluate(suspect: Suspect): Worse | null {
       chanceAbove(seen, isFailure(result) ? Math.max(limit, usual) : limit),
       ...references.map((reference) => chanceBeyond(seen, scaled(withNoise(reference), factor))),
     );
-  if (chance > CHANCES.possible) return null;
+  // A burst of errors proves nothing, but it is worth waiting to see whether it recurs.
+  const isBurst = group === ALL && result === 'error' && rise.bad >= TREND_MIN_COUNT && nowMs - rise.lastMs < RISE_MS;
+  if (chance > CHANCES.possible && !(isBurst && looksHigher(rise, [before, ...shared], limit))) return null;
 
   const all = after.sum(ALL, -Infinity, leftOut);
   const isOutage = rise.bad > OUTAGE_RATIO * all.total && (result === 'error' || all.success === 0);
@@ -172,19 +189,40 @@ function evaluate(suspect: Suspect): Worse | null {
   return { group, result, strength, bad, total, before, observations, sinceMs, isOutage, leftOut };
 }
 
-function hasOnlyFailed({ after, group }: Suspect): boolean {
-  const { error, total, success } = after.sum(group);
-  return error >= total && success === 0;
+function looksHigher(share: Share, references: readonly Share[], limit: number): boolean {
+  const chances = references.flatMap((other) => (other.total > 0 ? chanceBeyond(share, withNoise(other)) : []));
+  return Math.max(chanceAbove(share, limit), ...chances) <= CHANCES.possible;
 }
 
-/** Returns the shares of the old servers during a rise, or just before they left. A single bad response explains nothing. */
-function sharedByOld({ meanwhile, group, result }: Suspect, { firstMs }: Rise, leftOut: string | null): Share[] {
-  return (isFailure(result) ? [group, ALL] : [group])
-    .map((name) => {
-      const lastMs = meanwhile.groups.get(name)?.at(-1)?.atMs ?? firstMs;
-      return shareOf(meanwhile.sum(name, Math.min(firstMs, lastMs - LATEST_MS), leftOut), result);
-    })
-    .filter(({ bad }) => bad > 1);
+/** When sessions have to move, logouts begin again. Of the time before, only a last bad response remains as a doubt. */
+function pointsOf(suspect: Suspect): readonly Point[] {
+  const { after, group, result, affinity } = suspect;
+  const points = after.groups.get(group) ?? [];
+  if (affinity === undefined || !mayBeLogout(suspect)) return points;
+  const { movedMs } = affinity;
+  const since = points.filter(({ atMs }) => atMs > movedMs);
+  if (!points[points.length - since.length - 1]?.counts[result]) return since;
+  const counts = { ...noResponses(), total: 1, squares: 1, [result]: 1 };
+  return [{ atMs: movedMs, burstsCount: 1, counts, byClient: new Map() }, ...since];
+}
+
+function hasOnly({ after, group, result }: Suspect): boolean {
+  const counts = after.sum(group);
+  return counts[result] >= counts.total && counts.success === 0;
+}
+
+/** Returns the shares of other servers during a rise, or just before they left. */
+function sharedByOthers(suspect: Suspect, { firstMs, lastMs, observations }: Rise, leftOut: string | null): Share[] {
+  const { meanwhile, peers, group, result } = suspect;
+  return [meanwhile, ...peers].flatMap((others) =>
+    (isFailure(result) ? [group, ALL] : [group]).map((name) => {
+      const leftMs = others.groups.get(name)?.at(-1)?.atMs ?? firstMs;
+      // With few observations, the same cause may have reached the others a little earlier or later.
+      const marginMs = observations < ERRORS_MIN_COUNT ? LATEST_MS : 0;
+      const sinceMs = Math.min(firstMs - marginMs, leftMs - LATEST_MS);
+      return shareOf(others.sum(name, sinceMs, leftOut, lastMs + marginMs), result);
+    }),
+  );
 }
 
 function isExplained(suspect: Suspect, rise: Rise): boolean {
@@ -225,8 +263,8 @@ function strengthOf(suspect: Suspect, rise: Rise, measures: Measures): Strength 
   }
   if (ageMs >= DOUBT_MAX_MS) return 'unproven';
   if (chance <= CHANCES.suspicious && rise.observations > 1) return 'possible';
-  const waitMs = neverWorks ? HOPELESS_MS : result === 'error' || isCommon(before, group) ? SHORT_DOUBT_MS : 0;
-  return nowMs - rise.lastMs < waitMs ? 'possible' : 'unproven';
+  if (result !== 'error' && !isCommon(before, group)) return 'unproven';
+  return nowMs - rise.lastMs < (hasOnly(suspect) ? HOPELESS_MS : SHORT_DOUBT_MS) ? 'possible' : 'unproven';
 }
 
 /** Members who were logged out log in again, so their share is soon well below all requests, and then keeps falling. */
@@ -234,9 +272,13 @@ function strengthOfLogout(rise: Rise, { chance, limit }: Measures, ageMs: number
   const lastedMs = rise.lastMs - rise.firstMs;
   const isHopeless = ratioOf(rise.latest) >= HOPELESS_RATIO;
   if (isHopeless && chance <= CHANCES.certain && lastedMs >= HOPELESS_MS) return 'certain';
-  if (ageMs < DOUBT_MAX_MS) return isHopeless && lastedMs >= RISE_MS ? 'likely' : 'possible';
-  const isStillThere = chanceAbove(scaled(rise.latest, rise.observations / rise.bad), limit) <= CHANCES.likely;
-  return isStillThere ? 'certain' : 'unproven';
+  const isStillThere = chanceAbove(scaled(rise.recent, rise.observations / rise.bad), limit) <= CHANCES.likely;
+  const isLikely = isHopeless ? lastedMs >= RISE_MS : isStillThere && ageMs >= LOGOUTS_MAX_MS;
+  if (ageMs < DOUBT_MAX_MS) return isLikely ? 'likely' : 'possible';
+  return isLikely ? 'certain' : 'unproven';
 }
 
-const isFading = ({ earlier, latest }: Rise): boolean => chanceBeyond(earlier, latest) <= CHANCES.likely;
+function isFading({ earlier, latest }: Rise): boolean {
+  const hasFallenFar = ratioOf(latest) < FADED_RATIO * ratioOf(earlier);
+  return chanceBeyond(earlier, latest) <= (hasFallenFar ? CHANCES.possible : CHANCES.likely);
+}

@@ -67,9 +67,20 @@ export const noResponses = (): ResponseCounts => ({
   borrowed: 0,
 });
 
-/** Adds to `sum`, and returns it. */
+/** Adds to `sum`, and returns it. A loop over the names would be several times slower. */
 export function addResponses(sum: ResponseCounts, added: Readonly<Partial<ResponseCounts>>): ResponseCounts {
-  for (const name of COUNT_NAMES) sum[name] += added[name] ?? 0;
+  sum.total += added.total ?? 0;
+  sum.squares += added.squares ?? 0;
+  sum.success += added.success ?? 0;
+  sum.redirect += added.redirect ?? 0;
+  sum.moved += added.moved ?? 0;
+  sum.denied += added.denied ?? 0;
+  sum.missing += added.missing ?? 0;
+  sum.refused += added.refused ?? 0;
+  sum.error += added.error ?? 0;
+  sum.hang += added.hang ?? 0;
+  sum.unanswered += added.unanswered ?? 0;
+  sum.borrowed += added.borrowed ?? 0;
   return sum;
 }
 

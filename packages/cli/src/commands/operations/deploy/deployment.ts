@@ -117,7 +117,7 @@ export class Deployment {
       ...summary,
       deployed: this.#deployed.map(({ server }) => server.id),
       skipped: [...this.#skipped.values()],
-      proof: null,
+      proof: this.#run.ownTests.proof,
       gaps: [...this.#unproven],
     });
   }

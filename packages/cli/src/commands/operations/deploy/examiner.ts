@@ -49,7 +49,7 @@ interface Question {
   isSettled: boolean;
   /** The old servers have failed the page as well in the previous round. */
   wasShared: boolean;
-  worse?: { readonly text: string; readonly mayBeLoading: boolean };
+  worse?: { readonly text: string; readonly mayBeLoading: boolean; readonly acceptable: readonly string[] };
 }
 
 export class Examiner {
@@ -118,7 +118,9 @@ export class Examiner {
     const objection = (isTimeout: boolean, reason: string): Objection => {
       const worse = questions.filter((question) => question.worse !== undefined);
       const evidence = worse.flatMap((question) => question.worse?.text ?? []);
-      const acceptable = worse.flatMap(({ page, worse: how }) => (how?.mayBeLoading ? [] : page.path));
+      const acceptable = worse.flatMap(({ worse: how }) =>
+        how === undefined || how.mayBeLoading ? [] : how.acceptable,
+      );
       return { isTimeout, evidence: worse.length > 0 ? evidence : [reason], acceptable: [...new Set(acceptable)] };
     };
     const round = async (): Promise<Objection | null | NotYet> => {
@@ -212,7 +214,13 @@ export class Examiner {
       before,
       old.map(({ grades }) => grades),
     );
-    const isAccepted = pages.isAccepted(page, this.#context.options.accept ?? []);
+    const { accept = [] } = this.#context.options;
+    const isAccepted = pages.isAccepted(page, accept);
+    const lost = pages.unacceptedLosses(now, accept);
+    if (!isAccepted && verdict !== 'worse' && lost.length > 0) {
+      question.worse = { text: `${request} gets ${now.text}`, mayBeLoading: false, acceptable: lost };
+      return;
+    }
     question.isSettled = isAccepted || verdict === 'no-worse' || (verdict === 'shared' && question.wasShared);
     question.wasShared = verdict === 'shared';
     if (question.isSettled) {
@@ -225,7 +233,11 @@ export class Examiner {
       const best = old.find(({ grades }) => pages.comparePage(now.grades, grades, []) === 'worse');
       const reference =
         best === undefined ? 'the previous release did better' : `${best.id} responds with ${best.text}`;
-      question.worse = { text: `${request} gets ${now.text}; ${reference}`, mayBeLoading: now.mayBeLoading === true };
+      question.worse = {
+        text: `${request} gets ${now.text}; ${reference}`,
+        mayBeLoading: now.mayBeLoading === true,
+        acceptable: [page.path],
+      };
     }
   }
 

@@ -110,6 +110,24 @@ describe('real requests', () => {
   });
 });
 
+describe('the result', () => {
+  it('fails with --require-healthy if there was no traffic, unless --check has passed', async () => {
+    const model = await PoolModel.start('web/a web/b');
+    const error = expect.stringContaining('deployed, but unproven');
+    expect(await deploy(model, { requireHealthy: true })).toMatchObject({ error, during: { length: 2 }, after: '' });
+    expect(await deploy(model, { requireHealthy: true, check: 'true' })).toMatchObject({ error: null });
+  });
+
+  it('does not excuse errors because a server of an earlier --only has them too, and gives no advice to accept them', async () => {
+    const model = await PoolModel.start('web/a web/b web/c');
+    model.releases.set('web/a', { deployment: 9, release: 'previous', installedBy: 9 });
+    model.load = ({ id, enabledSince }) => (id === 'a' || enabledSince > 0 ? { 'server-error': 30 } : { success: 10 });
+    const { error } = await deploy(model, { only: ['b'] });
+    expect(error).toContain('requests to b failed');
+    expect(error).not.toContain('--accept');
+  });
+});
+
 describe('the rest of a rejected release', () => {
   const breakAt =
     (id: string) =>

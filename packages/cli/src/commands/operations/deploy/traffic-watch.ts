@@ -160,7 +160,8 @@ export class TrafficWatch {
       const busy = latest.filter(({ pool }) => this.of(pool).hasTraffic);
       const isEnough = busy.every((backend) => hasEnough(this.of(backend.pool), backend.id, lastOld));
       const waitedMs = performance.now() - startMs;
-      const decision = decide(findings, { isEnough, lastOld, waitedMs });
+      const requestsCount = Math.min(...busy.map((backend) => this.requestsTo(backend)));
+      const decision = decide(findings, { isEnough, requestsCount, lastOld, waitedMs });
       if (typeof decision !== 'string') return decision;
       if (findings.length === 0 && latest.some(({ pool }) => this.hasOldFailed(pool))) {
         remark('  the previous release has begun to fail, so its servers are replaced without delay');
