@@ -35,6 +35,8 @@ export interface Regression {
   readonly waitMs: number;
   /** It keeps a release from being called proven. A single 4xx does not. */
   readonly isDoubt: boolean;
+  /** It rests on several independent bad responses. */
+  readonly isRepeated?: boolean;
   /** The IDs of the backends that do worse, the latest first. */
   readonly backends: readonly string[];
   /** Most of their requests are affected. */
@@ -69,6 +71,7 @@ export function inspect(traffic: PoolTraffic, inspection: Inspection): Regressio
       strength,
       waitMs: waitOf(finding, lastOld),
       isDoubt: result === 'error' || bad > 1,
+      isRepeated: finding.observations > 1,
       backends,
       isOutage,
       text: describeFinding(finding, { ...wording, showsPath: true }) + (isWider ? `; most were for ${page}` : ''),

@@ -43,6 +43,8 @@ const HOPELESS_MS = 60_000;
 const HOPELESS_RATIO = 0.9;
 /** By this time, most members who were logged out have come back. */
 const LOGOUTS_MAX_MS = 150_000;
+/** Fewer may be the members of a quiet site, each turned away once. */
+const LOGOUTS_MIN_COUNT = 10;
 const FADED_RATIO = 1 / 3;
 const SHORT_DOUBT_MS = RISE_MS + LATEST_MS;
 /** A group with this share of the requests is worth waiting for. */
@@ -62,8 +64,6 @@ export interface Worse extends Share {
   readonly result: BadResult;
   readonly strength: Strength;
   readonly before: Share;
-  /** How many of the bad responses are independent of each other. */
-  readonly observations: number;
   /** How many of the bad responses are independent of each other. */
   readonly observations: number;
   /** When the rise began. */
@@ -169,7 +169,8 @@ function evaluate(suspect: Suspect): Worse | null {
   const factor = rise.observations / rise.bad;
   const seen = scaled(rise, factor);
   const neverWorks = result === 'error' && previous.success + previous.redirect > 0 && hasOnly(suspect);
-  const shared = sharedByOthers(suspect, rise, leftOut).filter(({ bad }) => bad > (neverWorks ? 0 : 1));
+  // On a quiet site, a single failure may be all that the others show of an outage. A single 4xx explains nothing.
+  const shared = sharedByOthers(suspect, rise, leftOut).filter(({ bad }) => bad > (isFailure(result) ? 0 : 1));
   const usual = ratioOf(withNoise(shareOf(suspect.before.groups.get(ALL) ?? previous, result)));
   const references = isUnknown || neverWorks ? shared : [before, ...shared];
   const chance =
@@ -270,6 +271,7 @@ function strengthOf(suspect: Suspect, rise: Rise, measures: Measures): Strength 
 /** Members who were logged out log in again, so their share is soon well below all requests, and then keeps falling. */
 function strengthOfLogout(rise: Rise, { chance, limit }: Measures, ageMs: number): Strength {
   const lastedMs = rise.lastMs - rise.firstMs;
+  if (rise.observations < LOGOUTS_MIN_COUNT) return ageMs < DOUBT_MAX_MS ? 'possible' : 'unproven';
   const isHopeless = ratioOf(rise.latest) >= HOPELESS_RATIO;
   if (isHopeless && chance <= CHANCES.certain && lastedMs >= HOPELESS_MS) return 'certain';
   const isStillThere = chanceAbove(scaled(rise.recent, rise.observations / rise.bad), limit) <= CHANCES.likely;

@@ -56,7 +56,8 @@ export class ShiftTraffic {
         : { kind: accept === 'errors' || accept === '4xx' ? accept : CAUSES[accept], strength, text: reason },
     );
     const notes = found.flatMap(({ isDoubt, reason }) => (isDoubt ? `unproven: ${reason}` : []));
-    this.comparison = { objections, notes };
+    const hasDoubt = found.some(({ waitMs, isRepeated }) => waitMs > 0 && isRepeated);
+    this.comparison = { objections, notes, hasDoubt };
   }
 
   async #read(id: string): Promise<NodeOutcomes> {

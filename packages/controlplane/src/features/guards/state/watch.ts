@@ -40,6 +40,8 @@ import { ALL_ROUTES_LABEL, allRunsOf, append, failuresOf, hasRecurred, type Seri
 export interface PoolComparison {
   readonly objections: readonly (Harm & { readonly strength: 'certain' | 'likely' | 'possible' })[];
   readonly notes: readonly string[];
+  /** An objection rests on several bad responses, so it is worth the longest wait. */
+  readonly hasDoubt?: boolean;
 }
 
 export const NO_COMPARISON: PoolComparison = { objections: [], notes: [] };
@@ -203,7 +205,8 @@ export class Watch {
     const isUnsettled =
       silent.length > 0 || isPending || probes.isPending || judged.some((series) => isRising(series, nowMs));
     if (isUnsettled && overdueMs < rule.RISE_MS) return null;
-    if (doubtsAmong(this.#objections).length > 0 && overdueMs < DOUBT_MAX_MS) return null;
+    const hasDoubt = doubtsAmong(this.#objections).length > 0 || this.comparison.hasDoubt === true;
+    if (hasDoubt && overdueMs < DOUBT_MAX_MS) return null;
     const likely = objections.filter(({ strength }) => strength === 'likely');
     if (likely[0] !== undefined && poolCondition(state, this.row.shift?.from ?? '') === 'up')
       return verdict(
