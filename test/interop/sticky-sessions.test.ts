@@ -5,7 +5,6 @@
 import { mkdirSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { startHttpBackend, TestAuthority } from '@flotilla/dataplane/testing';
 import { freePorts, waitFor } from '@flotilla/shared/testing';
@@ -120,12 +119,11 @@ describe.skipIf(!has('haproxy')).for([
 ] as const)('the sessions of %s', ([name, command, isInstalled]) => {
   // Node.js can take longer to start on a busy machine than either balancer waits.
   it.runIf(isInstalled && name === 'PHP')('survive the restart of a server, as with HAProxy', async () => {
-    const { servers, flotilla, haproxy } = await startSite(command);
+    const { servers, flotilla, haproxy, untilVerdicts } = await startSite(command);
     const visits = [await logIn(flotilla.plain), await logIn(haproxy.plain)];
     await servers[0].stop();
     const results = Promise.all(visits.map((visit) => visit()));
-    // The length of the restart, in which the health checks fail.
-    await sleep(800);
+    await untilVerdicts('down up up');
     await servers[0].start();
     expect((await results).map(loggedOutCount)).toEqual([0, 0]);
   });

@@ -12,7 +12,7 @@ const program = `(async () => {
   const { execFileSync } = require('node:child_process');
   const { once } = require('node:events');
   const [http, http2] = [require('node:http'), require('node:http2')];
-  const { setTimeout: sleep } = require('node:timers/promises');
+  const { waitFor } = await import('${import.meta.resolve('@flotilla/shared/testing')}');
   const { startProxyThreads } = await import('${import.meta.resolve('../testing/proxy-threads.ts')}');
   const specs = await import('${import.meta.resolve('../testing/snapshots.ts')}');
   const ports = [${DEAD_PORT}, ${LIVE_PORT}];
@@ -40,13 +40,14 @@ const program = `(async () => {
     await once(stream, 'response');
     return stream;
   };
+  // The live streams come first, so that their timers expire before those of the dead ones.
   const streams = {
-    'dead idle WebSocket': await openWebSocket(${DEAD_PORT}),
-    'dead sending WebSocket': await openWebSocket(${DEAD_PORT}),
-    'dead sending gRPC': await openGrpc(${DEAD_PORT}),
     'live idle WebSocket': await openWebSocket(${LIVE_PORT}),
     'live congested WebSocket': await openWebSocket(${LIVE_PORT}),
     'live idle gRPC': await openGrpc(${LIVE_PORT}),
+    'dead idle WebSocket': await openWebSocket(${DEAD_PORT}),
+    'dead sending WebSocket': await openWebSocket(${DEAD_PORT}),
+    'dead sending gRPC': await openGrpc(${DEAD_PORT}),
   };
   const open = new Set(Object.keys(streams));
   for (const [name, stream] of Object.entries(streams))
@@ -55,13 +56,9 @@ const program = `(async () => {
   const dead = '{ ${DEAD_PORT}, ${DEAD_PORT + 1} }';
   const rules = 'type filter hook input priority 0; tcp dport ' + dead + ' drop; tcp sport ' + dead + ' drop;';
   execFileSync('nft', ['table ip off { chain input { ' + rules + ' }; }']);
-  const sending = [...open].filter((name) => name.includes('sending'));
-  while ([...open].some((name) => name.startsWith('dead'))) {
-    for (const name of sending) if (open.has(name)) streams[name].write('ping');
-    await sleep(1_000);
-  }
-  // The live streams must outlast the next poll too.
-  await sleep(12_000);
+  setInterval(() => [...open].filter((name) => name.includes('sending')).forEach((name) => streams[name].write('ping')), 1_000);
+  const haveEnded = () => ![...open].some((name) => name.startsWith('dead'));
+  await waitFor('the end of the streams', haveEnded, { timeoutMs: ${LIMIT_MS} });
   console.log([...open].join(', '));
   process.exit();
 })()`;
