@@ -1,4 +1,4 @@
-/** What the leader has seen of the probes of apps. It is not replicated; guards and problems judge by it. */
+/** What the leader has seen of the probes of apps. It is not replicated; guards judge by it. */
 import type { ProbeOutcome } from '@flotilla/shared';
 
 /** Times are values of `performance.now()`. */
@@ -13,16 +13,12 @@ export interface ProbeFailure {
 }
 
 export interface ProbeState {
-  /** The entry of the app's `hosts` that it requests. */
-  readonly site: string;
   /** Names it without any part of its path that could be a token, such as `GET shop.example.com/orders/*`. */
   readonly label: string;
   /** Its latest pass, if this leader has seen one. */
   readonly passed: ProbeOutcome | null;
   /** Null unless its latest result is a failure. */
   readonly failure: ProbeFailure | null;
-  /** When it has last failed, or null if this leader knows of no failure. */
-  readonly failedMs: number | null;
 }
 
 export interface ProbedApp {

@@ -23,6 +23,11 @@ export const probes: Feature = (node) => {
           plan: (app) => planProbes(host.state, app),
           run: (app, pool) => dispatcher.runForLeader(app, pool),
           recorded: () => node.features().flatMap((feature) => feature.recordedProblems?.(host.state) ?? []),
+          onRecovery(app) {
+            for (const site of probedApps(host.state).get(app)?.hosts ?? [])
+              if (host.state.appClaims.get(`host/${site}`) === app)
+                member.service('problems').noteProbesRecovered(site);
+          },
           nowMs: () => performance.now(),
         });
       member.provide('probes', {

@@ -13,8 +13,10 @@ function leaderWith(recorded: Problem[] = []) {
   let nowMs = 1;
   let result: ProbeOutcome['result'] = 'passed';
   const pools: (string | null)[] = [];
+  const recoveries: string[] = [];
   const schedule = new Schedule({
     plan,
+    onRecovery: (app) => recoveries.push(app),
     run(_app, pool) {
       pools.push(pool);
       return Promise.resolve([{ id: 'a', result, detail: 'status 500', pool: 'shop' } as ProbeOutcome]);
@@ -32,7 +34,7 @@ function leaderWith(recorded: Problem[] = []) {
     }
     return schedule.findings().map(({ severity = 'critical' }) => severity)[0];
   }
-  return { schedule, after, pools };
+  return { schedule, after, pools, recoveries };
 }
 
 it('reports a probe that has failed for 30 s without the IDs of its path, until it passes', async () => {
@@ -62,14 +64,18 @@ it('only warns of a probe that cannot be sent', async () => {
   expect(await leaderWith().after(60, 'invalid')).toBe('warning');
 });
 
-it("keeps the previous leader's problem until the probe passes, and counts that as a repair", async () => {
-  const { schedule, after } = leaderWith([RECORDED]);
+it("keeps the previous leader's problem until the probe passes", async () => {
+  const { after } = leaderWith([RECORDED]);
   expect([await after(20, 'unsent'), await after(20, 'failed')]).toEqual(['critical', 'critical']);
   expect([await after(5, 'passed'), await after(20, 'failed')]).toEqual([undefined, undefined]);
-  const next = leaderWith([RECORDED]);
-  await next.after(1, 'passed');
-  expect(next.schedule.apps()[0]?.probes[0]).toMatchObject({ failure: null, failedMs: 1 });
-  expect(schedule.apps()).toHaveLength(1);
+});
+
+it('reports a repair once, and only if the probes had failed, also under the previous leader', async () => {
+  const [{ after, recoveries }, successor] = [leaderWith(), leaderWith([RECORDED])];
+  for (const result of ['passed', 'failed', 'paused'] as const) await after(20, result);
+  expect(recoveries).toEqual([]);
+  await Promise.all([after(60, 'passed'), successor.after(60, 'passed')]);
+  expect([recoveries, successor.recoveries]).toEqual([['shop'], ['shop']]);
 });
 
 it('runs probes more often, and on the new pool, only while a guard asks for it', async () => {
@@ -82,7 +88,7 @@ it('runs probes more often, and on the new pool, only while a guard asks for it'
 it('runs a bounded number of apps at a time', () => {
   const started: string[] = [];
   const run = (app: string) => new Promise<never>(() => started.push(app));
-  const schedule = new Schedule({ plan, run, recorded: () => [], nowMs: () => 1 });
+  const schedule = new Schedule({ plan, run, recorded: () => [], onRecovery: () => undefined, nowMs: () => 1 });
   const names = Array.from({ length: 100 }, (_, at) => `app-${at}`);
   for (const version of ['1', '2']) schedule.advance(names, version);
   expect(started).toEqual(names.slice(0, RUNNING_APPS_MAX_COUNT));

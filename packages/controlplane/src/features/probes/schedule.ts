@@ -19,6 +19,8 @@ export interface ScheduleOptions {
   readonly run: (app: string, pool: string | null) => Promise<readonly ProbeOutcome[]>;
   /** The problems that the cluster has recorded, perhaps under a previous leader. */
   readonly recorded: () => readonly Problem[];
+  /** Called if probes of the app had failed, and all of them pass again. */
+  readonly onRecovery: (app: string) => void;
   readonly nowMs: () => number;
 }
 
@@ -26,6 +28,8 @@ type Writable<T> = { -readonly [K in keyof T]: T[K] };
 
 interface Track extends Writable<ProbeState> {
   readonly id: string;
+  /** The entry of the app's `hosts` that it requests. */
+  readonly site: string;
   /** A problem of its site from before this term. It lasts until the probe has passed. */
   inherited: Problem | null;
   /** Why it cannot be sent, or null. */
@@ -37,8 +41,12 @@ interface AppTrack extends ProbedApp {
   probes: readonly Track[];
   startedMs: number;
   isRunning: boolean;
+  /** True from a failure until all probes pass. */
+  hasFailed: boolean;
   hurried: { readonly atMs: number; readonly pool: string | null } | null;
 }
+
+const IDLE = { startedMs: 0, isRunning: false, hasFailed: false, hurried: null };
 
 export class Schedule implements ProbeStates {
   readonly #options: ScheduleOptions;
@@ -78,13 +86,13 @@ export class Schedule implements ProbeStates {
       const problem = problemId('probe-failing', site);
       const inherited = recorded.find((each) => each.id === problem && each.severity === 'critical') ?? null;
       const label = `GET ${host}${groupPath(probe.path.replace(/\?.*/, ''))}`;
-      return { id, site, label, passed: null, failure: null, failedMs: null, inherited, obstacle: null };
+      return { id, site, label, passed: null, failure: null, inherited, obstacle: null };
     };
     const previous = this.#apps;
     this.#apps = new Map();
     for (const name of names) {
       const { routes, probes } = this.#options.plan(name);
-      const app = previous.get(name) ?? { name, routes, probes: [], startedMs: 0, isRunning: false, hurried: null };
+      const app: AppTrack = previous.get(name) ?? { name, routes, probes: [], ...IDLE };
       const known = new Map(app.probes.map((track) => [track.id, track]));
       // A guard can use only a probe that has passed before, so a new one runs at once.
       if (probes.some(({ id }) => !known.has(id))) app.startedMs = -Infinity;
@@ -108,24 +116,27 @@ export class Schedule implements ProbeStates {
   }
 
   async #run(app: AppTrack, pool: string | null): Promise<void> {
-    const { run, nowMs } = this.#options;
+    const { run, onRecovery, nowMs } = this.#options;
     const startedMs = (app.startedMs = nowMs());
     app.isRunning = true;
     this.#runningCount++;
     const outcomes = await run(app.name, pool);
     app.isRunning = false;
     this.#runningCount--;
+    app.hasFailed ||= app.probes.some(({ failure, inherited }) => failure !== null || inherited !== null);
     for (const track of app.probes) {
       const outcome = outcomes.find(({ id }) => id === track.id);
       if (outcome !== undefined) record(track, outcome, startedMs, nowMs());
     }
+    if (!app.hasFailed || app.probes.some(({ passed, failure }) => passed === null || failure !== null)) return;
+    app.hasFailed = false;
+    onRecovery(app.name);
   }
 }
 
 function record(track: Track, outcome: ProbeOutcome, startedMs: number, nowMs: number): void {
   const { result, detail } = outcome;
   if (result === 'unsent') return;
-  if (result === 'failed' || track.inherited !== null) track.failedMs = nowMs;
   track.obstacle = result === 'invalid' ? detail : null;
   if (result === 'failed') {
     const { first = outcome, sinceMs = startedMs, count = 0 } = track.failure ?? {};

@@ -26,7 +26,7 @@ function judge(
   probe: Partial<ProbeState>,
   { scope = OWN, later = null as Scope | null, shift = null as unknown } = {},
 ) {
-  const probes = [{ site: '', label: 'GET /', passed: outcome(9), failure: null, failedMs: null, ...probe }];
+  const probes = [{ label: 'GET /', passed: outcome(9), failure: null, ...probe }];
   const row = { revision: REVISION, stepRevision: REVISION, shift } as GuardRow;
   const found = probeEvidence({ scope, row }, [{ name: 'shop', routes: ['web/a', 'web/b'], probes }], () => later);
   if (found.harm.length > 0) return 'harm';
