@@ -65,6 +65,8 @@ const SLOW_FILES = [
   // BGP, the charts of the dashboard, imports and the example alerts
   'test/integration/{anycast,charts}.test.ts',
   'test/interop/{import,outages}.test.ts',
+  // WordPress beside Varnish
+  'test/interop/cache-wordpress.test.ts',
 ];
 /** The same for `exclusive`. */
 const SLOW_EXCLUSIVE_FILES = ['test/exclusive/{pacemaker-cluster,sites}.test.ts'];
