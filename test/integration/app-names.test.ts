@@ -137,7 +137,8 @@ it('closes, rolls back and deletes an app that is named by its host', async () =
   expect(await run(0, 'maintenance', '--app', 'wiki.test', '--end')).toContain('no longer');
   expect(await run(0, 'rollback', 'wiki.test')).toContain('restored app wiki');
   expect(await run(64, 'rollback', '1x')).toContain('must be an integer');
-  for (const command of ['purge', 'explain']) expect(await run(0, command, 'wiki')).toContain('use wiki.test');
+  expect(await run(0, 'explain', 'wiki')).toContain('use wiki.test');
+  expect(await run(1, 'purge', 'wiki')).toContain('use wiki.test');
   await run(64, 'delete', 'app', '..');
   expect(await run(0, 'delete', 'app', 'wiki.test')).toContain('deleted app wiki');
 });

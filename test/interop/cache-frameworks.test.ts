@@ -114,13 +114,14 @@ describe.skipIf(!hasNodeFrameworks())('Next.js', () => {
 });
 
 describe.skipIf(!hasNodeFrameworks())('Express', () => {
-  it('serves static files during an outage, but no file behind a login', async () => {
+  it('serves static files during an outage, but no file for which Express expects to be asked', async () => {
     await using site = await Site.start(startExpress);
     const files = [
       ['/view?by=cookie', SESSION],
       ['/view?by=token', TOKEN],
       ['/download?by=cookie', SESSION],
       ['/download?by=token', TOKEN],
+      ['/report', {}],
     ] as const;
     await site.visit('/style.css');
     for (const [path, headers] of files)

@@ -15,8 +15,8 @@ const ROOT =
 const ENGINE = existsSync(join(ROOT, 'test-engine')) ? join(ROOT, 'test-engine') : ROOT;
 const IS_PACKAGE = ENGINE === ROOT;
 const OPTIMAL_MIN_COUNT = IS_PACKAGE ? 66 : 85;
-/** These optimal tests store the response to a request with credentials. */
-const NEED_TRUST = ['other-authorization-public', 'other-authorization-smaxage'];
+/** These optimal tests store the response to a request with cookies or credentials, or one with an unusual status. */
+const NEEDS_TRUST = /^(other-(authorization-(public|smaxage)|cookie)|status-(299|30[237]|4(00|10|99)|5\d\d)-fresh)$/;
 
 /** The required tests that may fail. docs/filters/cache.md gives the reasons. */
 const DEVIATIONS = /^headers-store-(Set-Cookie2?|Transfer-Encoding)$/;
@@ -63,7 +63,9 @@ it.each([false, true])(
     const cases = suites.flatMap(({ tests }) => tests).filter((each) => each.browser_only !== true);
     // As on the suite's own page of results, a test counts only if those that it depends on have passed.
     const passes = (id: string): boolean =>
-      results[id] === true && (cases.find((each) => each.id === id)?.depends_on ?? []).every(passes);
+      results[id] === true && (cases.find((each) => each.id === id)?.depends_on ?? []).every(isMet);
+    // A cache that never stores a status does not reuse a stale response with it either.
+    const isMet = (id: string): boolean => passes(id) || (!trustBackend && NEEDS_TRUST.test(id));
     const idsOf = (wanted: string): string[] =>
       cases.filter(({ kind = 'required' }) => kind === wanted).map(({ id }) => id);
     const [required, optimal] = [idsOf('required'), idsOf('optimal')];
@@ -72,10 +74,9 @@ it.each([false, true])(
 
     const failed = required.filter((id) => !passes(id) && !DEVIATIONS.test(id) && !(IS_PACKAGE && OUTDATED.test(id)));
     expect(failed.map((id) => `${id}: ${JSON.stringify(results[id])}`).join('\n')).toBe('');
-    expect(NEED_TRUST.filter(passes)).toEqual(trustBackend ? NEED_TRUST : []);
-    expect(optimal.filter((id) => passes(id) || NEED_TRUST.includes(id)).length).toBeGreaterThanOrEqual(
-      OPTIMAL_MIN_COUNT,
-    );
+    const trusting = optimal.filter((id) => NEEDS_TRUST.test(id));
+    expect(trusting.filter(passes)).toEqual(trustBackend ? trusting : []);
+    expect(optimal.filter((id) => passes(id) || NEEDS_TRUST.test(id)).length).toBeGreaterThanOrEqual(OPTIMAL_MIN_COUNT);
   },
   180_000,
 );

@@ -63,7 +63,7 @@ function applyApp(app: string, staleIfErrorMs = 3_600_000): Promise<string> {
     file,
     JSON.stringify({ app, hosts: [`${app}.test`], httpPort: WEB_PORT, backends, health: TEST_HEALTH, filters }),
   );
-  return must('apply', file, '--yes');
+  return must('apply', file, '--yes', '--overwrite');
 }
 
 /** Stores the paths on all nodes, and then changes them on the backends. Returns the stored edition. */
@@ -99,8 +99,8 @@ beforeEach(async () => {
 it("purges a prefix on all nodes with a team's token, including a response in flight", async () => {
   await visitAll('/news/1', 'blog.test');
   const old = await storeAndEdit('/news/1', '/about');
-  const { stdout, stderr } = await asTeam('purge', 'http://shop.test/news?page=2');
-  expect(stdout + stderr).toMatch(/^purged shop\.test\/news on n1, n2, n3\nthe query was ignored[^\n]*\n$/);
+  const { stdout, stderr } = await asTeam('purge', 'http://shop.test/news');
+  expect(stdout + stderr).toMatch(/^purged shop\.test\/news on n1, n2, n3\n$/);
   expect(await visitAll('/news/1')).toEqual(everywhere(edition));
   expect([await visitAll('/about'), await visitAll('/news/1', 'blog.test')]).toEqual([
     everywhere(old),
@@ -108,7 +108,10 @@ it("purges a prefix on all nodes with a team's token, including a response in fl
   ]);
   for (const host of ['blog.test', '*.test', '*.shop.test'])
     expect((await asTeam('purge', host)).stderr).toContain(`have no host ${host}`);
-  expect(await must('purge', 'shpo.test')).toContain('warning: no route with a cache filter has the host shpo.test');
+  expect(await asAdmin('purge', 'shpo.test')).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('no route serves'),
+  });
 
   const waiting = (held = [] as (() => void)[]);
   const inFlight = visitAll('/slow');
@@ -119,6 +122,15 @@ it("purges a prefix on all nodes with a team's token, including a response in fl
   for (const respond of waiting) respond();
   await inFlight;
   expect(await visitAll('/slow')).toEqual(everywhere(edition));
+});
+
+it('purges one URL on all nodes, and keeps its query out of the audit trail', async () => {
+  const old = await storeAndEdit('/', '/?p=secret', '/about');
+  expect((await asTeam('purge', 'shop.test/?p=secret')).stdout).toBe('purged only shop.test/?p=secret on n1, n2, n3\n');
+  expect([await visitAll('/?p=secret'), await visitAll('/')]).toEqual([everywhere(edition), everywhere(old)]);
+  await must('purge', 'shop.test', '--exact');
+  expect([await visitAll('/'), await visitAll('/about')]).toEqual([everywhere(edition), everywhere(old)]);
+  expect(await must('audit')).not.toContain('p=secret');
 });
 
 it.each(['stopped', 'cut off'])('reports a node that is %s, which applies the purge when it returns', async (fault) => {
@@ -133,7 +145,7 @@ it.each(['stopped', 'cut off'])('reports a node that is %s, which applies the pu
   await waitFor('n3 to apply the purge', async () => (await visit(n3, '/')) === `edition ${edition}`, POLL);
 });
 
-it('purges pages but not immutable assets at a deployment and at a rollback', async () => {
+it('expires pages but not immutable assets at a deployment and at a rollback', async () => {
   const asset = await storeAndEdit('/', '/asset.js');
   const expectPurged = async () => {
     await cluster.converge();
@@ -166,8 +178,10 @@ it('shows hits and the reasons for misses in top, explain and trace', async () =
   expect(await must('trace', id)).toMatch(/\(cache: hit\)[^]*\(cache: private\)/);
 });
 
-it('serves expired pages while all backends are down, and reports the pool', async () => {
-  await visitAll('/short');
+it('serves expired pages while all backends are down, also after a rollback, and reports the pool', async () => {
+  await applyApp('shop', 1_800_000);
+  for (const path of ['/', '/short']) await visitAll(path);
+  await must('rollback', '--app', 'shop', '--yes');
   stopBackends();
   await waitFor('the problem', async () => /pool shop/i.test((await asAdmin('problems')).stdout), POLL);
   for (const node of cluster.nodes) {
@@ -175,6 +189,6 @@ it('serves expired pages while all backends are down, and reports the pool', asy
       'the page to expire',
       async () => Number((await get(node, '/short')).headers.get('age') ?? Infinity) > 1,
     );
-    expect((await get(node, '/short')).text).toBe(`edition ${edition}`);
+    for (const path of ['/', '/short']) expect(await visit(node, path)).toBe(`edition ${edition}`);
   }
 });

@@ -74,7 +74,7 @@ function describe({ rule, text, step, app, log }: Violation): string {
 
 /** An overload can explain failed requests and their consequences, but no wrong response. */
 const OF_OVERLOAD =
-  /fails with .*(ECONNRESET|EPIPE|AbortError|hang up|disconnected before)|gets 50[234]|from another server|is critical|requests fail, and \d|^deploy exits with 1: flotilla: [a-z]|exits with 69/;
+  /fails with .*(ECONNRESET|EPIPE|AbortError|hang up|disconnected before)|gets 50[234]|in place of an error|from another server|is critical|requests fail, and \d|^deploy exits with 1: flotilla: [a-z]|exits with 69/;
 const OVERLOAD = 'no fault: the machine was so overloaded that servers or nodes stood still';
 
 /** Nothing excuses a response that belongs to somebody else. */

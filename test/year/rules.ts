@@ -96,8 +96,21 @@ function wrongContent({ spec, ...intent }: Intent, { path, expected, response }:
   if (page === null) return status === 304 ? null : `gets a ${status} that no application has made`;
   if (status !== 101 && headers['x-label'] !== spec.label) return 'gets the headers of another version of the file';
   if (isScript || status === 404) return null;
-  if (page.release !== intent.release) return `gets release ${page.release} instead of ${intent.release}`;
-  return page.edition < intent.edition ? 'gets a page that was purged' : null;
+  if (page.release === intent.release) return null;
+  // A deployment only expires pages, so one of an earlier release may hide a failure.
+  const cause = replacesError(response) ? ' in place of an error' : '';
+  return `gets release ${page.release} instead of ${intent.release}${cause}`;
+}
+
+const replacesError = ({ headers }: Response): boolean => String(headers['cache-status']).includes('stale-if-error');
+
+/** These hold in an outage too. */
+function wrongFromCache({ edition }: Intent, { path, response }: Exchange): string | null {
+  const { page, status, headers } = response;
+  if (page === null || path.startsWith('/assets/') || status === 404) return null;
+  if (page.edition < edition) return 'gets a page that was purged';
+  const isUnconfirmed = replacesError(response) && /\bmax-age=0/.test(headers['cache-control'] ?? '');
+  return isUnconfirmed ? 'gets a page with max-age=0 that no server has confirmed' : null;
 }
 
 /**
@@ -112,7 +125,12 @@ export function complaint(
   const complaints = intents.map((intent) => {
     const access = wrongAccess(names.app, intent, exchange);
     if (access !== undefined) return access;
-    return intent.isSound ? (wrongCertificate(names.app, intent, exchange) ?? wrongContent(intent, exchange)) : null;
+    if (!intent.isSound) return wrongFromCache(intent, exchange);
+    return (
+      wrongCertificate(names.app, intent, exchange) ??
+      wrongContent(intent, exchange) ??
+      wrongFromCache(intent, exchange)
+    );
   });
   const text =
     foreignContent(names.application, exchange) ??

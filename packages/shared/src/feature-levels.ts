@@ -163,6 +163,7 @@ export const FEATURE_LEVELS = [
       itemOwners: 'Each secret and uploaded certificate has a recorded owner, and the apps that it is allowed for.',
       assignedCertificates: 'Listeners record which certificates belong to which hosts, and the leader updates apps.',
       appProbes: 'Apps have `probes`.',
+      expiredPages: 'Deployments, rollbacks and new backends expire cached pages, and a purge can name one URL.',
       memberMemory: 'Members announce their memory, which limits the size of the configuration and its history.',
     },
   },

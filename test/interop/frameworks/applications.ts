@@ -77,7 +77,8 @@ const EXPRESS = {
     const login = ({ headers }, response, next) =>
       headers.cookie?.includes('session=ann') || headers.authorization === 'Bearer ann' ? next() : response.sendStatus(401);
     express()
-      .use(express.static(root + '/public'))
+      .use(express.static(root + '/public', { maxAge: '1m' }))
+      .get('/report', (_, response) => response.download('invoice.txt', { root }))
       .get('/view', login, (_, response) => response.sendFile('invoice.txt', { root }))
       .get('/download', login, (_, response) => response.download('invoice.txt', { root }))
       .listen(Number(process.argv[2]), '127.0.0.1');`,

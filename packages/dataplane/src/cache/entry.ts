@@ -1,5 +1,5 @@
 /** A stored response as one thread uses it, and its form in the shared memory. */
-import { type CachePurge, configuredPathKey, normalizedPath } from '@flotilla/shared';
+import { type CachePurge, configuredPathKey, normalizedPath, queryDigest } from '@flotilla/shared';
 import { CONTENT_LENGTH, type Field, fieldOf, retainedTogether } from '../message/field.ts';
 import { ResponseHead } from '../message/head.ts';
 import { FIELD } from '../message/known-fields.ts';
@@ -7,15 +7,22 @@ import { hasContent } from '../message/reply.ts';
 import { droppedNames, fieldMask, HOP_BY_HOP, withoutFields } from '../message/select-fields.ts';
 import type { Freshness } from './policy.ts';
 
-/** What was known when the request for a response began. */
-export interface Origin {
+/** What a purge is compared with. */
+export interface Location {
   readonly host: string;
   readonly path: string;
+  /** Without the parameters that the filter ignores. */
+  readonly query: string;
   readonly pool: string;
-  /** The index of the latest purge, and the count of `KeyMarks.writesOf` for the URL. */
+}
+
+/** What was known when the request for a response began. */
+export interface Origin extends Location {
+  /** The index of the latest purge, and the counts of `KeyMarks` for the URL. */
   readonly purgeIndex: number;
   readonly urlHash: number;
   readonly writesCount: number;
+  readonly withdrawalsCount: number;
 }
 
 export interface Stored extends Origin, Freshness {
@@ -23,6 +30,8 @@ export interface Stored extends Origin, Freshness {
   /** 0 for an entry that only lists the names in `vary`, by which the keys of the responses are built. */
   readonly status: number;
   readonly statusLine: string;
+  /** The log time of the latest purge up to `purgeIndex` that has expired the response, or null. */
+  readonly expiredAt: number | null;
   readonly fields: readonly (readonly [name: string, value: string])[];
 }
 
@@ -57,8 +66,9 @@ export class Entry {
   readonly fields: readonly Field[];
   slot = -1;
   location = 0;
-  /** No purge up to this index applies. */
+  /** No purge up to this index removes the entry. `isPurged` updates both fields. */
   purgeIndex: number;
+  expiredAt: number | null;
   /** The head of the latest hit, which stays the same until its age reaches the next second. */
   hitHead: ResponseHead | null = null;
   hitAgeSeconds = -1;
@@ -68,6 +78,7 @@ export class Entry {
     this.body = body;
     this.fields = stored.fields.map(([name, value]) => fieldOf(name, value));
     this.purgeIndex = stored.purgeIndex;
+    this.expiredAt = stored.expiredAt;
   }
 
   static decode(record: Buffer): Entry {
@@ -78,7 +89,9 @@ export class Entry {
 
   /** The body comes first, so that it starts on a page of memory. */
   encode(): Buffer[] {
-    const text = Buffer.from(JSON.stringify({ ...this.stored, purgeIndex: this.purgeIndex }));
+    const text = Buffer.from(
+      JSON.stringify({ ...this.stored, purgeIndex: this.purgeIndex, expiredAt: this.expiredAt }),
+    );
     const length = Buffer.allocUnsafe(LENGTH_BYTES);
     length.writeUInt32LE(text.length);
     return [this.body, text, length];
@@ -88,12 +101,15 @@ export class Entry {
     return this.fields.find((field) => field.isNamed(lowerName))?.value;
   }
 
-  /** Compares the entry only with the purges that it has not survived yet. */
+  /** Compares the entry only with the purges that it has not survived yet, and notes those that only expire it. */
   isPurged(purges: readonly CachePurge[]): boolean {
     const latest = latestIndex(purges);
     if (latest <= this.purgeIndex) return false;
-    for (let at = purges.length - 1; at >= 0 && (purges[at] as CachePurge).index > this.purgeIndex; at--)
-      if (applies(purges[at] as CachePurge, this.stored)) return true;
+    for (const purge of purges.slice(purges.findLastIndex(({ index }) => index <= this.purgeIndex) + 1)) {
+      if (!applies(purge, this.stored)) continue;
+      if (purge.expiredAt === undefined) return true;
+      this.expiredAt = purge.expiredAt;
+    }
     this.purgeIndex = latest;
     return false;
   }
@@ -107,15 +123,15 @@ function applies(purge: CachePurge, stored: Stored): boolean {
   return stored.status !== 0 && !(purge.keepsImmutable === true && stored.isImmutable) && covers(purge, stored);
 }
 
-export function covers(
-  { host, pathPrefix, pool }: CachePurge,
-  stored: Pick<Origin, 'host' | 'path' | 'pool'>,
-): boolean {
-  const isHost =
-    host?.startsWith('*') === true ? stored.host.endsWith(host.slice(1)) : (host ?? stored.host) === stored.host;
-  const isPath =
-    pathPrefix === undefined ||
-    stored.path.startsWith(pathPrefix) ||
-    normalizedPath(stored.path).startsWith(configuredPathKey(pathPrefix));
-  return isHost && isPath && (pool ?? stored.pool) === stored.pool;
+export function covers(purge: CachePurge, location: Location): boolean {
+  const { host = location.host, pool = location.pool } = purge;
+  const isHost = host.startsWith('*') ? location.host.endsWith(host.slice(1)) : host === location.host;
+  return isHost && pool === location.pool && coversTarget(purge, location);
+}
+
+function coversTarget({ pathPrefix, queryDigests }: CachePurge, { path, query }: Location): boolean {
+  if (pathPrefix === undefined) return true;
+  if (queryDigests === undefined)
+    return path.startsWith(pathPrefix) || normalizedPath(path).startsWith(configuredPathKey(pathPrefix));
+  return normalizedPath(path) === configuredPathKey(pathPrefix) && queryDigests.includes(queryDigest(query));
 }

@@ -1,6 +1,6 @@
 /**
  * Tells the threads of a node who is fetching a response, for which keys waiting is useless, and which URLs have been written
- * to. A race or a collision here costs a fetch, and never changes who gets which response.
+ * to or withdrawn. A race or a collision here costs a fetch, and never changes who gets which response.
  */
 
 export const MARK = {
@@ -20,7 +20,10 @@ const TICK_MASK = 2 ** 29 - 1;
 /** No mark lasts this long, so a longer time means that it has ended and the counter has wrapped around. */
 const LONGEST_TICKS = 600_000 / TICK_MS;
 
-export const MARKS_BYTES = 3 * SLOTS_COUNT * Int32Array.BYTES_PER_ELEMENT;
+const COLUMNS_COUNT = 5;
+const SECOND_MS = 1_000;
+
+export const MARKS_BYTES = COLUMNS_COUNT * SLOTS_COUNT * Int32Array.BYTES_PER_ELEMENT;
 
 const tickOf = (nowMs: number): number => Math.floor(nowMs / TICK_MS) % (TICK_MASK + 1);
 const valueOf = (mark: Mark, untilMs: number): number => (tickOf(untilMs) << 2) | mark;
@@ -33,10 +36,16 @@ export class KeyMarks {
   readonly #tags: Int32Array;
   readonly #values: Int32Array;
   readonly #writes: Int32Array;
+  readonly #writeSeconds: Int32Array;
+  readonly #withdrawals: Int32Array;
 
   constructor(memory: SharedArrayBuffer) {
-    const column = (at: number) => new Int32Array(memory, (at * MARKS_BYTES) / 3, SLOTS_COUNT);
-    [this.#tags, this.#values, this.#writes] = [column(0), column(1), column(2)];
+    const column = (at: number) => new Int32Array(memory, (at * MARKS_BYTES) / COLUMNS_COUNT, SLOTS_COUNT);
+    this.#tags = column(0);
+    this.#values = column(1);
+    this.#writes = column(2);
+    this.#writeSeconds = column(3);
+    this.#withdrawals = column(4);
   }
 
   get(hash: number, nowMs: number): Mark {
@@ -77,7 +86,23 @@ export class KeyMarks {
     return Atomics.load(this.#writes, urlHash & (SLOTS_COUNT - 1));
   }
 
-  countWrite(urlHash: number): void {
+  /** Returns the time since the latest write to a URL, in whole seconds. */
+  sinceWriteMs(urlHash: number, nowMs: number): number {
+    const seconds = Atomics.load(this.#writeSeconds, urlHash & (SLOTS_COUNT - 1));
+    return Math.max(0, (Math.floor(nowMs / SECOND_MS) - seconds) | 0) * SECOND_MS;
+  }
+
+  countWrite(urlHash: number, nowMs: number): void {
+    Atomics.store(this.#writeSeconds, urlHash & (SLOTS_COUNT - 1), Math.floor(nowMs / SECOND_MS));
     Atomics.add(this.#writes, urlHash & (SLOTS_COUNT - 1), 1);
+  }
+
+  /** Returns a number that changes whenever the backend withdraws the page of a URL. */
+  withdrawalsOf(urlHash: number): number {
+    return Atomics.load(this.#withdrawals, urlHash & (SLOTS_COUNT - 1));
+  }
+
+  countWithdrawal(urlHash: number): void {
+    Atomics.add(this.#withdrawals, urlHash & (SLOTS_COUNT - 1), 1);
   }
 }

@@ -7,7 +7,7 @@ import { ageMs, type Directives, durationMs, parseDirectives, targetedDirectives
 export type CacheConfig = FilterConfigOf<'cache'>;
 export type Miss = keyof typeof CACHE_MISSES;
 
-/** How personal a request is. A stored response is served to the requests up to its own `audience`. */
+/** How personal a request is. A response allows the requests up to its own `audience`. */
 export const AUDIENCE = { anonymous: 0, cookies: 1, credentials: 2 } as const;
 export type Audience = (typeof AUDIENCE)[keyof typeof AUDIENCE];
 
@@ -32,6 +32,7 @@ export interface Fetch {
   readonly config: CacheConfig;
   /** The response sets a cookie, or the header of a session. */
   readonly startsSession: boolean;
+  readonly isFromBackup: boolean;
   /** When the request was sent and the response arrived, by the clock that the threads share. */
   readonly sentMs: number;
   readonly nowMs: number;
@@ -40,27 +41,44 @@ export interface Fetch {
 }
 
 const STALE_IF_ERROR_DEFAULT_MS = 600_000;
+/** Other statuses need `trustBackend`, because frameworks set their headers before they know that a request will fail. */
+const STORED_STATUSES = new Set([200, 203, 204, 301, 308, 404]);
 const CONFIGURED_STATUSES = new Set([200, 301, 308]);
 /** With `must-understand`, only these are stored, and `no-store` does not apply to them (RFC 9111 §5.2.2.3). */
 const UNDERSTOOD_STATUSES = new Set([200, 203, 204, 300, 301, 302, 307, 308, 404, 405, 410, 414, 501]);
-/** These answer a condition or a range that is no part of the key. */
-const UNSTORED_STATUSES = new Set([206, 304, 412, 416]);
+const CONDITIONAL_STATUSES = new Set([206, 304, 412, 416]);
 /** The proxy writes these for each request, so the value that a client has sent says nothing about the response. */
 const GENERATED = new Set(['*', 'x-forwarded-for', 'x-real-ip', 'forwarded', 'x-request-id', 'traceparent']);
 const VARY_MAX_COUNT = 32;
 
+/** These statuses answer a condition or a range that is no part of the key, and say nothing about the page. */
+export const answersCondition = (status: number): boolean => CONDITIONAL_STATUSES.has(status);
+
+export const hasLifetime = ({ bornMs, expiresMs }: Freshness): boolean => expiresMs > bornMs;
+
 /**
- * Whether the response to a request has a chance to be stored, given the stale one that it would replace. Frameworks allow
- * sharing by themselves, even for protected pages, so that of a personal request needs `trustBackend`.
+ * Whether the response to a request can be stored. Frameworks allow sharing by themselves, even for protected pages, so that
+ * of a personal request needs `trustBackend`.
  */
-export const mayFill = (audience: Audience, { trustBackend }: CacheConfig, stale: Freshness | undefined): boolean =>
-  audience === AUDIENCE.anonymous || (trustBackend === true && (stale === undefined || stale.expiresMs > stale.bornMs));
+export const mayFill = (audience: Audience, { trustBackend }: CacheConfig): boolean =>
+  audience === AUDIENCE.anonymous || trustBackend === true;
 
 /** Whether a stored response may be given to a request. The filter may have become stricter since it was stored. */
-export const mayServe = (stored: Freshness, audience: Audience, config: CacheConfig): boolean =>
-  stored.audience >= audience &&
-  (!stored.needsLifetime || config.lifetimeMs > 0) &&
-  (!stored.needsTrust || config.trustBackend === true);
+export function mayServe(stored: Freshness, audience: Audience, config: CacheConfig): boolean {
+  if (stored.needsLifetime && config.lifetimeMs === 0) return false;
+  if (config.trustBackend === true) return stored.audience >= audience;
+  return !stored.needsTrust && (audience === AUDIENCE.anonymous || stored.audience === AUDIENCE.credentials);
+}
+
+/** If its backend fails, a visitor with cookies may also get the page of an anonymous one, but not that one's redirect or 404. */
+export function mayReplaceError(
+  stored: Freshness & { readonly status: number },
+  audience: Audience,
+  config: CacheConfig,
+): boolean {
+  const isLent = audience === AUDIENCE.cookies && stored.status < 300;
+  return mayServe(stored, isLent ? AUDIENCE.anonymous : audience, config);
+}
 
 /** `edited` is the head as the route and the filters leave it. */
 export function judge(head: ResponseHead, edited: ResponseHead, fetch: Fetch): Freshness | Miss {
@@ -76,26 +94,38 @@ export function judge(head: ResponseHead, edited: ResponseHead, fetch: Fetch): F
   if (isByLogin || vary.length > VARY_MAX_COUNT || vary.some((name) => GENERATED.has(name))) return 'vary';
 
   const stated = statedLifetimeMs(head, directives, targeted === null ? fetch.wallMs : null);
-  const { lifetimeMs: configured } = fetch.config;
-  if (stated === undefined && (configured === 0 || !CONFIGURED_STATUSES.has(head.status))) return 'no-lifetime';
-  const isPublic = stated !== undefined && (directives.has('public') || directives.has('s-maxage'));
-  const lifetimeMs = stated ?? configured;
+  const trustsBackend = fetch.config.trustBackend === true;
+  const isUsualStatus = STORED_STATUSES.has(head.status);
+  if (!isUsualStatus && !(trustsBackend && stated !== undefined)) return 'status';
+  // A backup often serves an apology under every path.
+  if (stated === undefined && fetch.isFromBackup) return 'no-lifetime';
+  const lifetimeMs = stated ?? (CONFIGURED_STATUSES.has(head.status) ? fetch.config.lifetimeMs : 0);
+  // RFC 5861 lets a backend ask for a response to be served stale, even if that was never fresh.
+  const asksForStale = trustsBackend && (directives.has('stale-while-revalidate') || directives.has('stale-if-error'));
+  if (lifetimeMs === 0 && !asksForStale && !hasValidator(head)) return 'no-lifetime';
+  const isPublic = directives.has('public') || directives.has('s-maxage');
   // A validator can be the same for all users although the page is not, so a page without a lifetime counts as personal.
   const audience = isPublic ? AUDIENCE.credentials : (stated ?? 0) > 0 ? AUDIENCE.cookies : AUDIENCE.anonymous;
-  // Express sends `public, max-age=0` with protected files, and relies on being asked each time.
-  const isTrusted = fetch.config.trustBackend === true && lifetimeMs > 0;
+  const isTrusted = trustsBackend && (stated ?? 0) > 0;
   if (fetch.audience > (isTrusted ? audience : AUDIENCE.anonymous))
     return fetch.audience === AUDIENCE.cookies ? 'cookie' : 'credentials';
   // A page that varies with cookies can contain a token that is useless without the cookie, as Django's forms do.
   if (fetch.startsSession && !(isTrusted && isPublic && !vary.includes('cookie'))) return 'set-cookie';
 
-  const mustRevalidate = ['no-cache', 'must-revalidate', 'proxy-revalidate'].some((name) => directives.has(name));
+  // Express sends `public, max-age=0` with protected files, and relies on being asked each time.
+  const mustRevalidate =
+    (lifetimeMs === 0 && !asksForStale) ||
+    ['no-cache', 'must-revalidate', 'proxy-revalidate'].some((name) => directives.has(name));
   const apparentMs = fetch.wallMs - 1_000 - httpDateMs(head.field('date')) || 0;
   const bornMs = Math.min(fetch.sentMs - ageMs(head), fetch.nowMs - apparentMs);
-  const freshness = {
+  return {
     audience,
-    needsTrust: fetch.audience !== AUDIENCE.anonymous || fetch.startsSession,
-    needsLifetime: stated === undefined,
+    needsTrust:
+      fetch.audience !== AUDIENCE.anonymous ||
+      fetch.startsSession ||
+      !isUsualStatus ||
+      (lifetimeMs === 0 && asksForStale),
+    needsLifetime: stated === undefined && lifetimeMs > 0,
     bornMs,
     expiresMs: bornMs + lifetimeMs,
     whileRevalidateMs: mustRevalidate ? 0 : (durationMs(directives, 'stale-while-revalidate') ?? 0),
@@ -104,10 +134,7 @@ export function judge(head: ResponseHead, edited: ResponseHead, fetch: Fetch): F
       : (durationMs(directives, 'stale-if-error') ?? (directives.has('s-maxage') ? 's-maxage' : null)),
     isImmutable: head.status === 200 && (directives.has('immutable') || general.has('immutable')),
     vary,
-  } as const;
-  const isUseful =
-    lifetimeMs > 0 || freshness.whileRevalidateMs > 0 || typeof freshness.ifError === 'number' || hasValidator(head);
-  return isUseful ? freshness : 'no-lifetime';
+  };
 }
 
 /** Returns how long after its expiry a response may replace an error. */
@@ -130,7 +157,7 @@ function refusalOf(head: ResponseHead, directives: Directives): Miss | null {
     return 'no-store';
   if (directives.has('must-understand') ? !UNDERSTOOD_STATUSES.has(status) : directives.has('no-store'))
     return 'no-store';
-  return UNSTORED_STATUSES.has(status) ? 'status' : null;
+  return answersCondition(status) ? 'status' : null;
 }
 
 function varyOf(head: ResponseHead): string[] {
@@ -152,18 +179,9 @@ function statedLifetimeMs(head: ResponseHead, directives: Directives, wallMs: nu
   return directives.has('must-revalidate') || head.field('pragma') === 'no-cache' ? 0 : undefined;
 }
 
-/**
- * Whether a response that cannot be stored shows that the stored page is gone or has become personal. What a visitor with
- * cookies or credentials gets may concern only that visitor, and so may most errors.
- */
-export function withdrawsPage(status: number, audience: Audience): boolean {
-  if (status === 404 || status === 410) return true;
-  return (
-    audience === AUDIENCE.anonymous &&
-    !UNSTORED_STATUSES.has(status) &&
-    (status < 400 || status === 401 || status === 403)
-  );
-}
+/** Whether a status is the backend's statement about a page, unlike a failure, an overload or the result of a condition. */
+export const describesPage = (status: number): boolean =>
+  status < 500 && status !== 408 && status !== 429 && !answersCondition(status);
 
 /** Returns why a response must not be stored after the route and the filters have edited its head, or null. */
 export function editedRefusal(given: ResponseHead, edited: ResponseHead): Miss | null {

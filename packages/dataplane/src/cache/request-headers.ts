@@ -1,4 +1,4 @@
-/** Classifies the headers of a request by what they mean to the cache, and removes the cookies that a site ignores. */
+/** Classifies the headers of a request by what they mean to the cache, and removes cookies from them. */
 import { trimBlanks } from '../message/field-lists.ts';
 import { foldName } from '../message/field-names.ts';
 
@@ -45,10 +45,8 @@ export function kindOf(name: string): number {
   return kind;
 }
 
-/** Returns the value of a Cookie header without the named cookies. A name that ends with `*` is a prefix. */
-export function withoutCookies(cookies: string, names: readonly string[] | undefined): string {
-  if (names === undefined) return cookies;
-  const starts = names.map((name) => (name.endsWith('*') ? name.slice(0, -1) : `${name}=`));
+/** Returns the value of a Cookie header without some of its `name=value` pairs. */
+export function withoutCookies(cookies: string, isRemoved: (pair: string) => boolean): string {
   const pairs = cookies.split(';').map((pair) => trimBlanks(pair));
-  return pairs.filter((pair) => pair !== '' && !starts.some((start) => pair.startsWith(start))).join('; ');
+  return pairs.filter((pair) => pair !== '' && !isRemoved(pair)).join('; ');
 }

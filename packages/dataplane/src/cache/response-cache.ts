@@ -47,12 +47,19 @@ export class ResponseCache {
     const copy = this.#copies.get(key);
     const entry = copy !== undefined && store.isCurrent(copy.slot, copy.location) ? copy : this.#load(key);
     if (entry === null) return null;
-    if (entry.isPurged(purges)) {
+    if (this.isGone(entry, purges)) {
       this.remove(entry);
       return null;
     }
     if (store.isFading(entry.location)) entry.location = store.refresh(entry.slot, entry.location, entry.encode());
     return entry;
+  }
+
+  /** Whether a purge has removed the entry, or the backend has withdrawn its page. A stored 404 agrees with that. */
+  isGone(entry: Entry, purges: readonly CachePurge[]): boolean {
+    const { status, urlHash, withdrawalsCount } = entry.stored;
+    const isPage = status !== 0 && status < 400;
+    return entry.isPurged(purges) || (isPage && this.marks.withdrawalsOf(urlHash) !== withdrawalsCount);
   }
 
   /** Returns false if the entry is too large. */

@@ -132,9 +132,7 @@ export class Attempt extends QueuedAttempt implements UpstreamUser, QueuedReques
     const isBuffered = body instanceof BufferedRequest;
     noteSent(exchange);
     const head = backendHead(exchange, exchange.route, isBuffered && body.addsLength);
-    connection.out.requestHead(
-      exchange.cache === null ? head : { ...head, fields: exchange.cache.requestFields(head.fields) },
-    );
+    connection.out.requestHead(exchange.cache === null ? head : exchange.cache.requestHead(head));
     if (isBuffered) return body.sendTo(connection);
     body?.writeTo(connection);
     this.startTimer();

@@ -37,6 +37,11 @@ export async function startCachedSite(handler: Handler, listener: Partial<Listen
   for (const proxy of proxies) proxy.useCache(memory);
   const cachePurges: CachePurge[] = [];
   let turn = 0;
+  const { logTimeMs } = configuredSnapshot(full, options);
+  function purge(fields: Omit<CachePurge, 'index'>): void {
+    cachePurges.push({ ...fields, index: cachePurges.length + 1 });
+    for (const proxy of proxies) proxy.replace({ ...configuredSnapshot(full, options), cachePurges: [...cachePurges] });
+  }
   return {
     ...app,
     backend,
@@ -61,10 +66,8 @@ export async function startCachedSite(handler: Handler, listener: Partial<Listen
     setFilters(filters: NonNullable<ListenerInput['filters']>): void {
       for (const proxy of proxies) proxy.replace(configuredSnapshot({ ...full, filters }, options));
     },
-    purge(purge: Omit<CachePurge, 'index'>): void {
-      cachePurges.push({ ...purge, index: cachePurges.length + 1 });
-      for (const proxy of proxies)
-        proxy.replace({ ...configuredSnapshot(full, options), cachePurges: [...cachePurges] });
-    },
+    purge,
+    /** Expires the pages of the pool, as a deployment has done `agoMs` before. */
+    expire: (agoMs = 0) => purge({ pool: 'app', keepsImmutable: true, expiredAt: logTimeMs - agoMs }),
   };
 }

@@ -20,7 +20,7 @@ const FAILURE = /^(?:error|timeout|invalid_header|http_5\d\d)$/;
 const NO_FILTER = 'The affected routes have no cache filter, so their backends get every request.';
 const GENERAL = [
   'Responses of up to 8 MiB are kept in the memory of each node.',
-  'Unlike nginx, Flotilla stores no response to a request with cookies or credentials; see ignoreCookies and trustBackend.',
+  'Unlike nginx, Flotilla stores no response to a request with cookies or credentials, gives such requests only public pages, and stores no error but 404 and no temporary redirect; see ignoreCookies and trustBackend.',
   'X-Accel-Expires counts only if it is 0, and CDN-Cache-Control overrides Cache-Control.',
 ].join(' ');
 

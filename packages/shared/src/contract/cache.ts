@@ -1,8 +1,10 @@
 /** What the proxy threads know about the purges of the cache, and what they count about its use. */
+import { hash } from 'node:crypto';
+import { targetText } from '../http/index.ts';
 
 /**
- * Removes the responses that match all of its fields, and whose request began before the node had applied the purge. A purge
- * without fields removes everything.
+ * Removes or expires the responses that match all of its fields, and whose request began before the node had applied the
+ * purge. A purge without fields removes everything.
  */
 export interface CachePurge {
   /** The index of its entry in the log. */
@@ -11,9 +13,48 @@ export interface CachePurge {
   readonly host?: string;
   /** Compared with the path in the same way as the `pathPrefix` of a route, except that it may end within a segment. */
   readonly pathPrefix?: string;
+  /** If present, `pathPrefix` is the whole path, and the {@link queryDigest} of the query must be one of these. */
+  readonly queryDigests?: readonly string[];
   readonly pool?: string;
   /** Spares responses with `immutable`, which pages of the previous release still need. */
   readonly keepsImmutable?: true;
+  /** If present, the responses are not removed, but expire at this log time. */
+  readonly expiredAt?: number;
+}
+
+export const QUERY_DIGEST_CHARS = 8;
+
+/**
+ * Stands for a query in the log, because a query may contain a token or an address. Escapes make no difference. The digest is
+ * short, since a collision only removes another page with the same path.
+ */
+export function queryDigest(query: string): string {
+  const decoded = targetText(query)
+    .replaceAll('+', ' ')
+    .replace(/%([0-9a-f]{2})/gi, (_, code: string) => String.fromCharCode(Number.parseInt(code, 16)));
+  return hash('sha256', decoded, 'hex').slice(0, QUERY_DIGEST_CHARS);
+}
+
+/** Whether a cookie or a parameter, written as `name=value`, has one of the names. A name that ends with `*` is a prefix. */
+export function isIgnoredPair(pair: string, names: readonly string[]): boolean {
+  return names.some((name) =>
+    name.endsWith('*') ? pair.startsWith(name.slice(0, -1)) : pair === name || pair.startsWith(`${name}=`),
+  );
+}
+
+/** Returns a request target without the parameters that the filter's `ignoreQuery` names. */
+export function withoutParameters(target: string, names: readonly string[] | undefined): string {
+  const start = names === undefined ? 0 : target.indexOf('?') + 1;
+  if (names === undefined || start === 0) return target;
+  const pairs = target.slice(start).split('&');
+  const kept = pairs.filter((pair) => !isIgnoredPair(pair, names));
+  return kept.length === 0 ? target.slice(0, start - 1) : target.slice(0, start) + kept.join('&');
+}
+
+/** Returns the query of a request target, without its `?`. */
+export function queryOfTarget(target: string): string {
+  const at = target.indexOf('?');
+  return at === -1 ? '' : target.slice(at + 1);
 }
 
 /** The events of the `cache` filter that mean that the client got a stored response. */
@@ -29,9 +70,9 @@ export const CACHE_MISSES = {
   'set-cookie': 'the response sets a cookie or a session',
   private: 'the response has `private`',
   'no-store': 'the response has `no-store`',
-  'no-lifetime': 'the response states no lifetime, and `lifetimeMs` does not apply',
+  'no-lifetime': 'the response has neither a lifetime nor a validator, and `lifetimeMs` does not apply',
   vary: 'the response varies with `*`, or with a header that differs for each client',
-  status: 'the response is partial, or only says that nothing has changed',
+  status: 'the response is not a whole page, a permanent redirect or a 404',
   'too-large': 'the response is too large',
   incomplete: 'the response is a stream, has no reliable end, or was cut off',
   'other-backend': 'the response came from the other release of a deployment',

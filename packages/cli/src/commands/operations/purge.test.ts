@@ -5,12 +5,17 @@ import { describeRequest } from '../../output/index.ts';
 import { parsePurgeTarget } from './purge.ts';
 
 it.each([
-  ['Example.com.', 'example.com', '/', false],
-  ['*.example.com/blog/*', '*.example.com', '/blog/', false],
-  ['https://example.com:8443/a?b=/c#d', 'example.com', '/a', true],
-  ['http://[::1]:8080/a#b?', '[::1]', '/a', false],
-])('reads the host and the prefix of %s', (text, host, pathPrefix, hasQuery) => {
-  expect(parsePurgeTarget(text)).toEqual({ host, pathPrefix, hasQuery });
+  ['Example.com.', 'example.com', '/', undefined],
+  ['*.example.com/blog/*', '*.example.com', '/blog/', undefined],
+  ['https://example.com:8443/a?b=/c#d', 'example.com', '/a', 'b=/c'],
+  ['example.com?p=7', 'example.com', '/', 'p=7'],
+  ['http://[::1]:8080/a#b?', '[::1]', '/a', undefined],
+])('reads the host, the prefix and the query of %s', (text, host, pathPrefix, query) => {
+  expect(parsePurgeTarget(text)).toEqual({ host, pathPrefix, query });
+});
+
+it('takes an exact URL literally', () => {
+  expect(parsePurgeTarget('example.com/a*', true)).toEqual({ host: 'example.com', pathPrefix: '/a*', query: '' });
 });
 
 it.each(['/blog', '*', 'ftp://example.com', 'ann@example.com'])('rejects %s as a target of a purge', (text) => {

@@ -14,6 +14,8 @@ const UNCHECKED = { health: { protocol: 'none' } };
 
 const covers = (wide: CachePurge, narrow: CachePurge): boolean =>
   wide.index >= narrow.index &&
+  (wide.expiredAt === undefined || narrow.expiredAt !== undefined) &&
+  (wide.queryDigests === undefined || String(wide.queryDigests) === String(narrow.queryDigests)) &&
   (['host', 'pathPrefix', 'pool', 'keepsImmutable'] as const).every(
     (field) => wide[field] === undefined || wide[field] === narrow[field],
   );
@@ -22,7 +24,11 @@ describe('the table of purges', () => {
   const fields = fc.oneof(
     fc.record({ host: fc.constantFrom('a', 'b', 'c') }),
     { weight: 5, arbitrary: fc.record({ host: fc.constantFrom('a', 'b', 'c'), pathPrefix: fc.nat(9).map(String) }) },
-    fc.record({ pool: fc.nat(5).map(String), keepsImmutable: fc.constant(true as const) }),
+    fc.record({ host: fc.constant('a'), pathPrefix: fc.constant('0'), queryDigests: fc.nat(3).map((at) => [`${at}`]) }),
+    fc.record(
+      { pool: fc.nat(5).map(String), keepsImmutable: fc.constant(true as const), expiredAt: fc.nat() },
+      { requiredKeys: ['pool', 'keepsImmutable'] },
+    ),
   );
 
   it.each(seeds({ few: 1, many: 20 }))('stays within its limits and never loses a purge, with seed %i', (seed) => {
@@ -113,21 +119,44 @@ describe('automatic purges', () => {
     expect(purged({ type: 'config.rollback', revision: before })).toEqual(['*']);
   });
 
-  it('cover only the pools of an app at its rollback, and none at its change', () => {
+  it.each([
+    [LEVEL_OF.expiredPages, true],
+    [LEVEL_OF.expiredPages - 1, false],
+  ])('at level %i, only expire pages: %s', (level, isExpiry) => {
+    const { log, must } = start(CACHED, level);
+    const index = must({ type: 'config.rollback', revision: log.state.meta.revision });
+    const expiry = isExpiry && { expiredAt: log.state.meta.logTimeMs };
+    expect(oldestFirst(log.state.cachePurges).at(-1)).toEqual({ index, keepsImmutable: true, ...expiry });
+  });
+
+  it.each([
+    [LEVEL_OF.expiredPages, ['next']],
+    [LEVEL_OF.expiredPages - 1, []],
+  ])('at level %i, cover %j if a pool gets other servers, but not other weights or checks', (level, pools) => {
+    const { purged } = start(CACHED, level);
+    const put = (name: string, backends: readonly object[], fields = {}) =>
+      purged({ type: 'resource.put', kind: 'pool', name, value: { ...UNCHECKED, backends, ...fields } });
+    const [first, second] = [1, 2].map((at) => ({ id: `b${at}`, address: `10.0.1.${at}:80` })) as [object, object];
+    expect(put('next', [{ ...first, weight: 5 }], { slowStartMs: 1_000 })).toEqual([]);
+    expect([put('next', [first, second]), put('next', [second]), put('new', [first])]).toEqual([pools, pools, []]);
+  });
+
+  it('cover only the pools of an app at its rollback, and none at a change of its filters', () => {
     const log = new AppLog();
     const pools = () => oldestFirst(log.state.cachePurges).flatMap(({ pool }) => pool ?? []);
-    for (const [app, port] of [
-      ['blog', 80],
-      ['shop', 80],
-      ['shop', 81],
+    for (const [app, lifetimeMs] of [
+      ['blog', 1_000],
+      ['shop', 1_000],
+      ['shop', 2_000],
     ] as const)
-      log.apply({ app, hosts: [`${app}.test`], backends: ['10.0.0.2:80', `10.0.0.1:${port}`], filters: CACHED });
+      log.apply({ app, hosts: [`${app}.test`], backends: ['10.0.0.2:80'], filters: [{ type: 'cache', lifetimeMs }] });
     expect(pools()).toEqual([]);
     log.rollBack('shop');
     expect(pools()).toEqual(['shop']);
   });
 
   it.each([
+    [LEVEL_OF.expiredPages, ['*'], ['shop']],
     [LEVEL_OF.outagePages, ['blog'], []],
     [LEVEL_OF.outagePages - 1, ['*'], ['shop']],
   ])('at level %i, cover %j at a rollback while all backends of another pool are down', (level, ofCluster, ofApp) => {
@@ -158,4 +187,12 @@ describe('automatic purges', () => {
 it('refuses a purge below its feature level', () => {
   const { log } = start([], LEVEL_OF.cache - 1);
   expect(log.run({ type: 'cache.purge', host: 'shop.test' }).ok).toBe(false);
+});
+
+it.each([
+  [LEVEL_OF.expiredPages, true],
+  [LEVEL_OF.expiredPages - 1, false],
+])('at level %i, accepts the purge of one URL: %s', (level, isAccepted) => {
+  const command = { type: 'cache.purge', host: 'shop.test', pathPrefix: '/', queryDigests: ['0a1b2c3d'] } as const;
+  expect(start([], level).log.run(command).ok).toBe(isAccepted);
 });

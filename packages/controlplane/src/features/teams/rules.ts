@@ -117,7 +117,7 @@ export const RULES: { readonly [E in Endpoint]?: Rule<ApiResponse<E>> } = {
   'PUT /v1/leases/:name': { ...ofLock, body: 'token' },
   'DELETE /v1/leases/:name': { ...all, query: 'token', check: check.unlock },
 
-  'POST /v1/cache/purge': { ...all, body: 'host pathPrefix', check: check.purge },
+  'POST /v1/cache/purge': { ...all, body: 'host pathPrefix query', check: check.purge },
 
   'GET /v1/health': { query: 'pool backend observers', check: check.poolInQuery, show: view.ofPools },
   'GET /v1/discoveries': { show: view.ofPools },

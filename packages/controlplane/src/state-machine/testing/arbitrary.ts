@@ -296,7 +296,12 @@ const arbitraries: readonly fc.Arbitrary<object>[] = [
   }),
   fc.record({ type: fc.constant('deployment.revert'), id: fc.nat(60) }),
   fc.record({ type: fc.constant('deployment.forget'), pool }),
-  fc.record({ type: fc.constant('cache.purge'), host: fc.constant('shop.test'), pathPrefix: maybe(fc.constant('/a')) }),
+  fc.record({
+    type: fc.constant('cache.purge'),
+    host: fc.constant('shop.test'),
+    pathPrefix: maybe(fc.constant('/a')),
+    queryDigests: maybe(fc.constant(['0a1b2c3d'])),
+  }),
   fc.record({
     type: fc.constant('token.create'),
     name: fc.constantFrom('ci', 'ops'),

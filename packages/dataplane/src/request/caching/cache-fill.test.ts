@@ -62,6 +62,15 @@ it('sends all clients of a private page to the backend together, as soon as its 
   await next.all;
 });
 
+it('sends all clients to the backend together after a status that is not stored', async () => {
+  const site = await startHoldingSite();
+  const { all } = await site.crowd();
+  site.held[0]!.writeHead(302, FRESH).end();
+  await site.untilHeld(CLIENTS_COUNT);
+  for (const response of site.held.slice(1)) response.end();
+  await all;
+});
+
 it('serves the others although the first client does not read', async () => {
   const site = await startHoldingSite();
   await site.idleClient();

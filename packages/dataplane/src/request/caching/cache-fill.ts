@@ -1,8 +1,25 @@
 /** Turns the response to one fetch into an entry of the cache. The fetch is a client's request, or runs in the background. */
-import { type CacheEvent, sharedClockMs } from '@flotilla/shared';
-import { Entry, headOf, latestIndex, type Origin, type Stored, storedFields } from '../../cache/entry.ts';
+import { type CacheEvent, queryOfTarget, sharedClockMs } from '@flotilla/shared';
+import {
+  Entry,
+  headOf,
+  latestIndex,
+  type Location,
+  type Origin,
+  type Stored,
+  storedFields,
+} from '../../cache/entry.ts';
 import { MARK, type Mark } from '../../cache/key-marks.ts';
-import { AUDIENCE, type CacheConfig, type Freshness, judge, type Miss, withdrawsPage } from '../../cache/policy.ts';
+import {
+  answersCondition,
+  AUDIENCE,
+  type CacheConfig,
+  describesPage,
+  type Freshness,
+  hasLifetime,
+  judge,
+  type Miss,
+} from '../../cache/policy.ts';
 import { hashOf, type ResponseCache } from '../../cache/response-cache.ts';
 import type { FilterChain } from '../../filter/chain.ts';
 import { BodyParts } from '../../message/body-parts.ts';
@@ -46,6 +63,21 @@ export interface Lookup {
   readonly config: CacheConfig;
   /** The entry with its key, even if that is stale or for another audience. */
   found: Entry | null;
+  /** True if the URL has an entry, even if that is another variant. */
+  isKnown: boolean;
+}
+
+export function locationOf({ exchange, key, pool }: Lookup): Location {
+  return { host: exchange.host, path: exchange.path, query: queryOfTarget(key.target), pool: pool.spec.name };
+}
+
+/**
+ * Removes all variants of a page if the backend refuses it to an anonymous visitor. The URLs that scanners try are not
+ * counted, because several URLs share each counter.
+ */
+export function noteWithdrawal({ exchange, cache, key, found, isKnown }: Lookup, status: number): void {
+  if (key.audience !== AUDIENCE.anonymous || status < 400 || !describesPage(status)) return;
+  if (isKnown && found?.stored.status !== status) cache.marks.countWithdrawal(urlHashOf(exchange.host, key.target));
 }
 
 export class CacheFill {
@@ -69,26 +101,26 @@ export class CacheFill {
 
   /** Takes the lead if `mayLead` is set and no other request has it. */
   constructor(lookup: Lookup, hash: number, mayLead: boolean, stale: Entry | null) {
-    const { exchange, cache, pool } = lookup;
-    const { host, path, head } = exchange;
-    const urlHash = urlHashOf(host, head.target);
+    const { exchange, cache, key } = lookup;
+    const urlHash = urlHashOf(exchange.host, key.target);
     const purgeIndex = latestIndex(exchange.engine.context.table().cachePurges);
     this.#lookup = lookup;
     this.#stale = stale;
     this.#filters = exchange.filters;
     this.#origin = {
-      host,
-      path,
-      pool: pool.spec.name,
+      ...locationOf(lookup),
       purgeIndex,
       urlHash,
       writesCount: cache.marks.writesOf(urlHash),
+      withdrawalsCount: cache.marks.withdrawalsOf(urlHash),
     };
     this.#sentMs = cacheNowMs(exchange);
     this.#hash = hash;
     this.#isLeader = mayLead && cache.marks.claim(hash, this.#sentMs, FETCH_MAX_MS);
-    this.validated =
-      stale !== null && (stale.field('etag') ?? stale.field('last-modified')) !== undefined ? stale : null;
+    // After a rollback, the older release would confirm the newer page, because its own is not modified since then.
+    const isConfirmable =
+      stale?.expiredAt === null && (stale.field('etag') ?? stale.field('last-modified')) !== undefined;
+    this.validated = isConfirmable ? stale : null;
   }
 
   get isLeader(): boolean {
@@ -102,21 +134,20 @@ export class CacheFill {
 
   /** This is called again if the request is retried. */
   head(head: ResponseHead, framing: BodyFraming, source: 'pool' | 'backup' | 'other'): void {
-    const { cache, pool, exchange } = this.#lookup;
+    const { cache, key, pool, exchange } = this.#lookup;
     this.#drop();
     if (source === 'other') return this.refuse('other-backend');
+    const { status } = head;
+    if (source === 'pool') noteWithdrawal(this.#lookup, status);
     const freshness = this.#judge(head, source === 'backup');
-    const mark = isFailureStatus(head.status) ? MARK.failing : undefined;
+    const mark = isFailureStatus(status) ? MARK.failing : MARK.passing;
     if (typeof freshness === 'string') {
-      if (source === 'pool') this.#withdraw(head.status);
-      return this.refuse(freshness, mark);
+      if (source === 'pool' && describesPage(status)) this.#removeReplaced();
+      return this.refuse(freshness, freshness === 'status' && answersCondition(status) ? MARK.none : mark);
     }
     // An error or a backup's apology must not replace the page.
-    if (
-      this.#stale !== null &&
-      (source === 'backup' || (head.status >= 400 && !withdrawsPage(head.status, AUDIENCE.cookies)))
-    )
-      return this.refuse('failed', mark);
+    const isError = status >= 400 && !(describesPage(status) && key.audience === AUDIENCE.anonymous);
+    if (this.#stale !== null && (source === 'backup' || isError)) return this.refuse('failed', mark);
     // In HTTP/1.1, such a body ends with its connection, and so does one that was cut off.
     if (isStreaming(head) || (framing === 'close' && pool.spec.upstream.protocol === 'http1'))
       return this.refuse('incomplete');
@@ -125,7 +156,8 @@ export class CacheFill {
     this.#body = new BodyParts();
     this.event = 'stored';
     const isPage =
-      freshness.audience !== AUDIENCE.anonymous || head.field('content-type')?.startsWith('text/html') === true;
+      (hasLifetime(freshness) && !freshness.needsLifetime) ||
+      head.field('content-type')?.startsWith('text/html') === true;
     if (this.#isLeader && head.contentLength < 0 && !isPage)
       this.#streamTimer = setTimeout(() => {
         cache.marks.set(this.#hash, MARK.passing, cacheNowMs(exchange), PASSING_MS);
@@ -165,7 +197,7 @@ export class CacheFill {
     const freshness = this.#judge(merged, false);
     const entry = new Entry(this.#describe(merged, typeof freshness === 'string' ? old.stored : freshness), old.body);
     if (typeof freshness === 'string') {
-      this.#withdraw(old.stored.status);
+      this.#removeReplaced();
       this.refuse(freshness);
     } else this.#put(entry);
     return entry;
@@ -180,8 +212,8 @@ export class CacheFill {
     const edited = new ResponseHead(head.status, '', this.#filters?.previewFields(head.status, fields) ?? fields);
     return judge(head, edited, {
       audience: key.audience,
-      // A backup often serves an apology under every path.
-      config: isFromBackup ? { ...config, lifetimeMs: 0 } : config,
+      config,
+      isFromBackup,
       startsSession: head.fields.some(
         (field) => field.isNamed('set-cookie') || field.isNamed('set-cookie2') || field.foldsTo(session),
       ),
@@ -192,14 +224,15 @@ export class CacheFill {
   }
 
   /** Lets the requests that wait for this one go to the backend, all at once. */
-  refuse(reason: Miss, mark: Mark = reason === 'status' ? MARK.none : MARK.passing): void {
+  refuse(reason: Miss, mark: Mark = MARK.passing): void {
     this.event = reason;
     this.#finish(mark);
   }
 
-  #withdraw(status: number): void {
+  /** A page that has become private, or now redirects to a login, must not return in an outage. */
+  #removeReplaced(): void {
     const { cache, found, key } = this.#lookup;
-    if (found !== null && withdrawsPage(status, key.audience)) cache.remove(found);
+    if (found !== null && key.audience === AUDIENCE.anonymous) cache.remove(found);
   }
 
   /** Called when the fetch has ended in any way. If it has had no result, the next request that waits takes over. */
@@ -238,15 +271,15 @@ export class CacheFill {
     const given = storedFields(head, exchange.requestId, this.#sessionHeader());
     const fields = head.has(FIELD.date) ? given : [...given, [name, value] as const];
     const text = freshness.vary.length === 0 ? key.text : key.variant(exchange, freshness.vary);
-    return { ...freshness, ...this.#origin, key: text, status, statusLine, fields };
+    return { ...freshness, ...this.#origin, key: text, status, statusLine, fields, expiredAt: null };
   }
 
   #put(entry: Entry): void {
     const { cache, key, exchange } = this.#lookup;
     const { stored } = entry;
     const purges = exchange.engine.context.table().cachePurges;
-    // It must not replace a response that was requested after the purge.
-    if (entry.isPurged(purges)) return this.refuse('incomplete', MARK.none);
+    // It must not replace a response that was requested after the purge or the withdrawal.
+    if (cache.isGone(entry, purges) || entry.expiredAt !== null) return this.refuse('incomplete', MARK.none);
     if (!cache.put(entry)) return this.refuse('too-large');
     this.event = 'stored';
     if (stored.vary.length > 0) cache.put(new Entry({ ...stored, key: key.text, status: 0, fields: [] }, NO_BODY));

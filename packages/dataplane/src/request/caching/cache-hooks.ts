@@ -1,7 +1,7 @@
 /** The calls with which the other phases of a request keep the cache informed. `cached-request.ts` implements them. */
 import type { CacheEvent } from '@flotilla/shared';
 import type { Field } from '../../message/field.ts';
-import type { ResponseHead } from '../../message/head.ts';
+import type { OutgoingRequest, ResponseHead } from '../../message/head.ts';
 import type { BodyFraming } from '../../upstream/user.ts';
 
 export interface CacheHooks {
@@ -11,8 +11,8 @@ export interface CacheHooks {
   readonly hidesFailure: boolean;
   /** While this is true, the client must not slow the backend down, because other requests may be waiting. */
   readonly isStoring: boolean;
-  /** Returns the fields for the backend, without ignored cookies. A stale entry replaces the client's conditions, which are evaluated afterwards. */
-  requestFields(fields: readonly Field[]): readonly Field[];
+  /** Returns the request for the backend. A stale entry replaces the client's conditions, which are evaluated afterwards. */
+  requestHead(head: OutgoingRequest): OutgoingRequest;
   /** Returns true if the client gets a stored response, and none of the backend's. */
   responseHead(head: ResponseHead, framing: BodyFraming): boolean;
   /** Gets the fields as the route and the filters have left them, and adds `Cache-Status`. A stored response has its own. */

@@ -22,6 +22,8 @@ const DECLARATIONS: Readonly<Record<string, readonly [OutgoingHttpHeaders, reado
     ['cookie', 'authorization', 'x-api-key', 'x-forwarded-user'],
   ],
   lifetime: [{ 'cache-control': 'max-age=60' }, ['authorization', 'x-api-key', 'x-forwarded-user']],
+  // Only `trustBackend` takes a lifetime for a promise that the page is the same with any cookie.
+  personal: [{ 'cache-control': 'max-age=60' }, ['cookie', 'authorization', 'x-api-key', 'x-forwarded-user']],
   private: [{ 'cache-control': 'private, max-age=60' }, ['cookie', 'authorization', 'accept-language']],
   public: [{ 'cache-control': 'public, max-age=60' }, []],
   // The backend checks logins before a framework adds this header, so only an anonymous visitor's page may be shared.
@@ -85,14 +87,16 @@ const CASES = seeds({ few: 3, many: 30 }).flatMap((seed) =>
 it.each(CASES)(
   'gives no client a page that was made for another (seed %i, trustBackend %s)',
   async (seed, trustBackend) => {
-    const declared = Object.keys(DECLARATIONS).filter((name) => !trustBackend || name !== 'careless');
+    const declared = Object.keys(DECLARATIONS).filter(
+      (name) => !trustBackend || !['careless', 'personal'].includes(name),
+    );
     const random = seededRandom(seed);
     const pick = <T>(items: readonly T[]): T => items[Math.floor(random() * items.length)]!;
     const pools = { main: await startPool('main'), canary: await startPool('canary'), other: await startPool('other') };
     const options = { pools, secrets: { staff: `ann:${HASH}\nbob:${HASH}` } };
     const plain = await startConfiguredProxy({ routes: ROUTES }, options);
     const cached = await startConfiguredProxy(
-      { routes: ROUTES, filters: [{ type: 'cache', lifetimeMs: 60_000, trustBackend }] },
+      { routes: ROUTES, filters: [{ type: 'cache', lifetimeMs: 60_000, trustBackend, ignoreQuery: ['utm_*'] }] },
       options,
     );
     cached.useCache(new SharedArrayBuffer(CACHE_BYTES));
@@ -105,13 +109,17 @@ it.each(CASES)(
         const sent = varied.flatMap((name) => (random() < 0.4 ? [[name, pick(HEADERS[name]!)] as const] : []));
         const request = { protocol: pick(PROTOCOLS), headers: { host: 'a.test', ...Object.fromEntries(sent) } };
         const target = `${random() < 0.8 ? path : pick(PATHS)}?${query}`;
+        const tracked = random() < 0.3 ? `${target}&utm_id=${count}` : target;
         const [expected, got] = await Promise.all([
           send(plain.port, target, request),
-          send(cached.port, target, request),
+          send(cached.port, tracked, request),
         ]);
         const summary = ({ status, text }: typeof got) => (status === 200 ? text : status);
         const allowed = [summary(expected)];
         if (query.startsWith('careless') && expected.status === 200) allowed.push(anonymized(expected.text));
+        // A request that cannot fill the cache keeps its parameters.
+        if (statusOf(got).startsWith('fwd=') && statusOf(got).includes('detail='))
+          allowed.push(String(allowed[0]).replace(`?${query}`, tracked.slice(tracked.indexOf('?'))));
         expect(allowed, `${target} ${JSON.stringify(request)}`).toContain(summary(got));
         statuses.push(got.status === 401 ? 'refused' : statusOf(got));
       }

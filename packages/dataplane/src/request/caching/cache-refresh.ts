@@ -1,11 +1,7 @@
 /** Fetches a response for the cache alone, while the client that has caused it gets a stale one. */
 import type { Entry } from '../../cache/entry.ts';
 import { MARK } from '../../cache/key-marks.ts';
-import type { CacheConfig } from '../../cache/policy.ts';
-import { withoutCookies } from '../../cache/request-headers.ts';
-import { type Field, fieldOf } from '../../message/field.ts';
-import type { ResponseHead } from '../../message/head.ts';
-import { FIELD } from '../../message/known-fields.ts';
+import type { OutgoingRequest, ResponseHead } from '../../message/head.ts';
 import { withoutFields } from '../../message/select-fields.ts';
 import type { RouteTable } from '../../routing/table.ts';
 import { outcomeOf, outcomeOfStatus } from '../../upstream/ending.ts';
@@ -18,31 +14,20 @@ import { sendSubrequest } from '../subrequest.ts';
 const CONDITION_NAMES = ['if-none-match', 'if-modified-since', 'if-range', 'range'];
 const TIMEOUT_MS = 30_000;
 
-/** Removes the ignored cookies. With an entry to validate, it also replaces the client's conditions with those for that entry. */
-export function fetchFields(
-  fields: readonly Field[],
-  { ignoreCookies }: CacheConfig,
-  validated: Entry | null,
-): readonly Field[] {
-  const all = validated === null ? fields : [...withoutFields(fields, CONDITION_NAMES), ...validatorsOf(validated)];
-  if (ignoreCookies === undefined) return all;
-  return all.flatMap((field) => {
-    if (field.id !== FIELD.cookie) return [field];
-    const cookies = withoutCookies(field.value, ignoreCookies);
-    return cookies === '' ? [] : [fieldOf(field.name, cookies)];
-  });
+/** Replaces the client's conditions with those that ask the backend to confirm an entry, or with none. */
+export function withValidators(head: OutgoingRequest, validated: Entry | null): OutgoingRequest {
+  return { ...head, fields: [...withoutFields(head.fields, CONDITION_NAMES), ...validatorsOf(validated)] };
 }
 
 /** Does nothing if another request is fetching the response. */
 export function refresh(lookup: Lookup, hash: number, stale: Entry): void {
-  const { exchange, pool, key, config } = lookup;
+  const { exchange, pool, key } = lookup;
   const fill = new CacheFill(lookup, hash, true, stale);
   if (!fill.isLeader) return;
   key.keepHeaders(exchange);
-  const { target, fields } = backendHead(exchange, exchange.route as RouteTable, false);
-  const headers = fetchFields(withoutFields(fields, CONDITION_NAMES), config, fill.validated).map(
-    ({ name, value }) => [name, value] as const,
-  );
+  const sent = key.withoutIgnored(backendHead(exchange, exchange.route as RouteTable, false));
+  const { target, fields } = withValidators(sent, fill.validated);
+  const headers = fields.map(({ name, value }) => [name, value] as const);
   const count = countFetch(exchange, exchange.route as RouteTable, pool.spec.name);
   const countResponse = sampleFetch(exchange, exchange.route as RouteTable, pool);
   let status = 0;

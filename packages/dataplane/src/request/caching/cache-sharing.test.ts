@@ -54,6 +54,32 @@ it.each([
   expect((await site.get()).status).toBe(502);
 });
 
+it.each([
+  ['max-age=60', false, '2'],
+  ['max-age=60', true, '1'],
+  ['public, max-age=60', false, '1'],
+  ['s-maxage=60', false, '1'],
+])('with "%s" and trustBackend %s, gives a member the response %s', async (directives, trustBackend, text) => {
+  const filters: Filters = [{ type: 'cache', trustBackend }];
+  const site = await startCachedSite(numbered({ 'cache-control': directives }), { filters });
+  await site.get();
+  expect((await site.get('/', MEMBER)).text).toBe(text);
+});
+
+it.each([
+  ['a cookie', 200, 200, MEMBER],
+  ['a cookie', 301, 500, MEMBER],
+  ['a cookie', 404, 500, MEMBER],
+  ['credentials', 200, 500, { headers: { authorization: 'Bearer x' } }],
+])('answers a failed request with %s for a stored %i with %i', async (_, stored, expected, request) => {
+  const site = await startCachedSite(numbered(FRESH, stored));
+  await site.get();
+  site.backend.handler = numbered({}, 500);
+  expect((await site.get('/', request)).status).toBe(expected);
+  site.backend.handler = numbered();
+  expect((await site.get('/', request)).text).toBe('3');
+});
+
 it('serves the page of an anonymous visitor to a member, and never refreshes it with her request', async () => {
   const site = await startCachedSite(numbered({ 'cache-control': 's-maxage=60, stale-while-revalidate=600' }));
   await site.get();
@@ -70,18 +96,18 @@ it.each([false, true])(
     const file = numbered({ 'cache-control': 'public, max-age=0', etag: '"old"' });
     const site = await startCachedSite(file, { filters: [{ type: 'cache', trustBackend }] });
     await site.get();
-    // The coarse clock of the other proxy may be a few milliseconds behind, and the file would be fresh for it.
-    await site.skip(1_000);
     await site.get('/', { headers: { ...MEMBER.headers, range: 'bytes=0-0' } });
     expect([site.seen[1]?.headers.range, site.seen[1]?.headers['if-none-match']]).toEqual(['bytes=0-0', undefined]);
   },
 );
 
-it('takes a visitor with only the affinity cookie of another pool for anonymous', async () => {
+it('takes a visitor with only the affinity cookies of another pool for anonymous', async () => {
   const site = await startCachedSite(numbered());
-  const cookie = `FLOTILLA=${encodeCookie({ key: 'k', pool: 'other' }, { backendId: 'b-1', expiresMs: Date.now() })}`;
+  const value = encodeCookie({ key: 'k', pool: 'other' }, { backendId: 'b-1', expiresMs: Date.now() });
+  const cookie = `FLOTILLA=${value}; FLOTILLA_other=${value}`;
   expect(statusOf(await site.get('/', { headers: { cookie: `${cookie}; user=ann` } }))).toBe('fwd=miss; detail=cookie');
   expect(statusOf(await site.get('/', { headers: { cookie } }))).toBe('fwd=miss; stored');
+  expect(site.seen.map(({ headers }) => headers.cookie)).toEqual([`${cookie}; user=ann`, undefined]);
 });
 
 it('does not let a member wait for the page of another one', async () => {
@@ -99,9 +125,9 @@ describe('ignoreCookies', () => {
 
   it.each([
     ['GET', '_ga=1; _pk_id.1=2', undefined],
-    ['GET', '_ga=1;session=ann; _gat=2', 'session=ann; _gat=2'],
+    ['GET', '_ga=1; _gat=2', '_ga=1; _gat=2'],
     ['GET', '_ga=1, session=ann', undefined],
-    ['POST', 'session=ann; _ga=1', 'session=ann'],
+    ['POST', 'session=ann; _ga=1', 'session=ann; _ga=1'],
   ])('forwards the cookies of a %s with "%s" as %s', async (method, cookie, forwarded) => {
     const site = await startCachedSite(numbered({}), { filters });
     await site.get('/', { method, headers: { cookie } });
@@ -127,6 +153,29 @@ describe('ignoreCookies', () => {
     await site.get('/', { headers: { cookie: '_ga=1' } });
     await waitFor('the refresh', () => site.seen.length === 2);
     expect(site.seen[1]?.headers.cookie).toBeUndefined();
+  });
+});
+
+describe('ignoreQuery', () => {
+  const filters: Filters = [{ type: 'cache', ignoreQuery: ['utm_*', 'fbclid'] }];
+
+  it.each([
+    ['/?utm_source=a&fbclid', '/'],
+    ['/?a=1&utm_source=b&c=utm_', '/?a=1&c=utm_'],
+    ['/utm_a?fbclid2=1&fbclid=2', '/utm_a?fbclid2=1'],
+  ])('fetches and stores %s as %s', async (target, shared) => {
+    const site = await startCachedSite(numbered(), { filters });
+    await site.get(target);
+    expect([site.seen[0]?.url, statusOf(await site.get(shared))]).toEqual([shared, 'hit']);
+  });
+
+  it('forwards the parameters of a member and of a POST, which expires the shared page', async () => {
+    const site = await startCachedSite(numbered(), { filters });
+    await site.get();
+    await site.get('/?utm_a=1', MEMBER);
+    await site.get('/?utm_a=2', { method: 'POST', body: 'x' });
+    await site.get('/?utm_a=3');
+    expect(site.seen.map(({ url }) => url)).toEqual(['/', '/?utm_a=1', '/?utm_a=2', '/']);
   });
 });
 
@@ -243,4 +292,6 @@ it('gives each visitor of a hit the cookie of the pool, which does not count as 
   expect([next.text, next.headers['set-cookie']]).toEqual(['1', undefined]);
   expect((await site.get('/', { headers: { cookie: `${cookie}; user=ann` } })).text).toBe('2');
   expect((await site.get('/', { headers: { cookie: 'pin=ann' } })).text).toBe('3');
+  await site.get('/other', { headers: { cookie } });
+  expect(site.seen[3]?.headers.cookie).toBeUndefined();
 });

@@ -1,5 +1,6 @@
 /** Tests hits, validation, ranges, stale responses and purges with real sockets. */
 import { gunzipSync } from 'node:zlib';
+import { queryDigest } from '@flotilla/shared';
 import { waitFor } from '@flotilla/shared/testing';
 import { describe, expect, it } from 'vitest';
 import { FRESH, type Handler, numbered, startCachedSite, statusOf } from '../../testing/cached-site.ts';
@@ -77,6 +78,37 @@ it.each([
 });
 
 it.each([
+  ...[200, 203, 204, 301, 308, 404].map((status) => [status, 'stored'] as const),
+  ...[201, 302, 307, 403, 410, 429, 500, 503].map((status) => [status, 'detail=status'] as const),
+])('reports a %i with a lifetime as %s, and stores it with trustBackend', async (status, result) => {
+  const site = await startCachedSite(numbered({ 'cache-control': 'public, max-age=60' }, status));
+  expect(statusOf(await site.get())).toBe(`fwd=miss; ${result}`);
+  site.setFilters([{ type: 'cache', trustBackend: true }]);
+  await site.get();
+  expect(statusOf(await site.get())).toBe('hit');
+  site.setFilters([{ type: 'cache' }]);
+  expect(statusOf(await site.get()) === 'hit').toBe(result === 'stored');
+});
+
+it.each(['public, max-age=0', 'no-cache', 'max-age=0, stale-while-revalidate=60, stale-if-error=60', 'no-transform'])(
+  'asks the backend for each visitor of a page with "%s", also in an outage',
+  async (directives) => {
+    const fields = { 'cache-control': directives, etag: '"1"' };
+    const site = await startCachedSite(
+      (request, response, count) => numbered(fields, count === 1 ? 200 : 304)(request, response, count),
+      { filters: [{ type: 'cache', staleIfErrorMs: 600_000 }] },
+    );
+    // The thread that reads the page has an earlier time than the one that has stored it.
+    site.proxies[0].aheadMs += 5_000;
+    await site.skip(100);
+    await site.get();
+    expect([await site.get(), await site.get()].map(statusOf)).toEqual(Array(2).fill('fwd=stale; fwd-status=304'));
+    site.backend.handler = numbered({}, 503);
+    expect((await site.get()).status).toBe(503);
+  },
+);
+
+it.each([
   ['a length', { 'content-length': 10 }],
   ['chunks', {}],
 ])('does not store a body with %s that was cut off', async (_, headers) => {
@@ -107,6 +139,55 @@ it('fetches a URL again after a POST to it', async () => {
   await site.get();
   await site.get('/', { method: 'POST', body: 'x' });
   expect([(await site.get()).text, (await site.get()).text]).toEqual(['3', '3']);
+});
+
+describe('a page that a change has expired', () => {
+  const fields = { 'cache-control': 'max-age=86400, stale-while-revalidate=600', etag: '"1"' };
+
+  it('is fetched again without a condition, because an older release would confirm it', async () => {
+    const site = await startCachedSite(numbered(fields));
+    await site.get();
+    site.expire();
+    expect([(await site.get()).text, (await site.get()).text]).toEqual(['2', '2']);
+    expect(site.seen[1]?.headers['if-none-match']).toBeUndefined();
+  });
+
+  it.each([
+    [590_000, 200],
+    [610_000, 503],
+  ])('%i ms ago, gives the status %i in an outage, until it is purged', async (agoMs, status) => {
+    const site = await startCachedSite(numbered(fields));
+    await site.get();
+    site.expire(agoMs);
+    site.backend.handler = numbered({}, 503);
+    for (const method of ['HEAD', 'GET', 'GET']) expect((await site.get('/', { method })).status).toBe(status);
+    site.purge({ host: 'site.test' });
+    site.expire();
+    expect((await site.get()).status).toBe(503);
+  });
+
+  it('replaces errors for ten minutes after a POST', async () => {
+    const site = await startCachedSite(numbered(fields));
+    await site.get();
+    await site.get('/', { method: 'POST', body: 'x' });
+    site.backend.handler = numbered({}, 503);
+    await site.skip(590_000);
+    expect((await site.get()).text).toBe('1');
+    await site.skip(20_000);
+    expect((await site.get()).status).toBe(503);
+  });
+});
+
+it.each([403, 404])('withdraws all variants of a page after a %i for one of them', async (status) => {
+  const fields = { ...FRESH, vary: 'Accept-Language' };
+  const site = await startCachedSite(numbered(fields));
+  const read = (language: string) => site.get('/', { headers: { 'accept-language': language } });
+  await read('de');
+  site.backend.handler = numbered(fields, status);
+  await read('fr');
+  await read('it');
+  site.backend.handler = numbered({}, 503);
+  expect([(await read('de')).status, (await read('fr')).status]).toEqual([503, status === 404 ? 404 : 503]);
 });
 
 describe('a stale response', () => {
@@ -147,12 +228,16 @@ describe('a stale response', () => {
 
   it.each([
     ['a 404', 404, {}, 502],
-    ['a 404 to a visitor with a cookie', 404, { headers: { cookie: 'a=1' } }, 502],
-    ['a DELETE', 204, { method: 'DELETE' }, 502],
+    ['a 404 for HEAD', 404, { method: 'HEAD' }, 502],
+    ['a 404 to a visitor with a cookie', 404, { headers: { cookie: 'a=1' } }, 200],
+    ['a DELETE', 204, { method: 'DELETE' }, 200],
+    ['a redirect to a login', 302, {}, 502],
     ['a 401', 401, {}, 502],
     ['a 401 for a wrong token', 401, { headers: { authorization: 'Bearer x' } }, 200],
     ['the page of an editor', 200, { headers: { cookie: 'a=1' } }, 200],
-    ['a 400', 400, {}, 200],
+    ['a 400', 400, {}, 502],
+    ['a 408', 408, {}, 200],
+    ['a 416', 416, { headers: { range: 'bytes=9-' } }, 200],
     ['a 429', 429, {}, 200],
   ])('after %s, replaces an error only if its page still exists', async (_, status, request, expected) => {
     const site = await startCachedSite(numbered());
@@ -184,6 +269,8 @@ it.each([
   [{ host: 'site.test', pathPrefix: '/news' }, ['/news/1', '/n%65ws/2']],
   [{ host: '*.test' }, ['/news/1', '/n%65ws/2', '/app.js']],
   [{ host: 'other.test' }, []],
+  [{ host: 'site.test', pathPrefix: '/news', queryDigests: [queryDigest('')] }, []],
+  [{ host: 'site.test', pathPrefix: '/news/2', queryDigests: [queryDigest('')] }, ['/n%65ws/2']],
   [{ pool: 'app', keepsImmutable: true as const }, ['/news/1', '/n%65ws/2']],
 ])('the purge %o removes %o', async (purge, removed) => {
   const site = await startCachedSite(({ url }, response) =>
@@ -197,4 +284,13 @@ it.each([
   await visitAll();
   await visitAll();
   expect(site.seen.slice(3).map(({ url }) => url)).toEqual(removed);
+});
+
+it('purges one URL with its query, however that is escaped', async () => {
+  const site = await startCachedSite(numbered());
+  const targets = ['/', '/?s=%C3%A9+a', '/?s=%c3%a9%20a', '/?s=%C3%A9+a&page=2', '/x?s=%C3%A9+a'];
+  for (const target of targets) await site.get(target);
+  site.purge({ host: 'site.test', pathPrefix: '/', queryDigests: [queryDigest('s=é a')] });
+  for (const target of targets) await site.get(target);
+  expect(site.seen.slice(targets.length).map(({ url }) => url)).toEqual(targets.slice(1, 3));
 });

@@ -2,22 +2,40 @@
  * Answers a request from the cache, or follows it to the backend and stores the response. It runs after all filters, so their
  * rules apply to hits too, and after the choice of the pool, which is part of the key.
  */
-import type { CacheEvent } from '@flotilla/shared';
+import { type CacheEvent, withoutParameters } from '@flotilla/shared';
 import { covers, type Entry } from '../../cache/entry.ts';
 import { MARK } from '../../cache/key-marks.ts';
-import { type CacheConfig, editedRefusal, mayFill, mayServe, staleIfErrorMs } from '../../cache/policy.ts';
+import {
+  AUDIENCE,
+  type CacheConfig,
+  editedRefusal,
+  hasLifetime,
+  mayFill,
+  mayReplaceError,
+  mayServe,
+  staleIfErrorMs,
+} from '../../cache/policy.ts';
 import { hashOf, type ResponseCache } from '../../cache/response-cache.ts';
 import { cacheStatus, hitHead, servedPart, statusFields } from '../../cache/stored-head.ts';
 import { readConditions } from '../../message/conditions.ts';
 import { type Field, NO_FIELDS } from '../../message/field.ts';
-import { ResponseHead } from '../../message/head.ts';
+import { type OutgoingRequest, ResponseHead } from '../../message/head.ts';
 import { FIELD } from '../../message/known-fields.ts';
 import type { Pool } from '../../routing/table.ts';
 import type { BodyFraming } from '../../upstream/user.ts';
-import { CacheFill, cacheNowMs, isFailureStatus, type Lookup, sourceOf, urlHashOf } from './cache-fill.ts';
+import {
+  CacheFill,
+  cacheNowMs,
+  isFailureStatus,
+  locationOf,
+  type Lookup,
+  noteWithdrawal,
+  sourceOf,
+  urlHashOf,
+} from './cache-fill.ts';
 import type { CacheHooks } from './cache-hooks.ts';
 import { CacheKey } from './cache-key.ts';
-import { fetchFields, refresh } from './cache-refresh.ts';
+import { refresh, withValidators } from './cache-refresh.ts';
 import { type CacheRoute, configFor } from './cache-route.ts';
 import { keepInPool } from '../choose-backend.ts';
 import type { Exchange } from '../exchange.ts';
@@ -25,7 +43,7 @@ import { STATE } from '../states.ts';
 
 /**
  * How long a request waits for another one's fetch. The first applies if the response may be a long poll, because it is
- * unknown and not wanted as a page. The last applies if a stale response can be served instead.
+ * unknown and not wanted as a page. The last applies if a response that is only old can be served instead.
  */
 const WAIT_MS = { unknown: 10_000, known: 30_000, stale: 2_000 };
 /** A smaller body is no more than a socket may hold for any client. */
@@ -51,7 +69,12 @@ type Phase =
   /** The backend has sent a 304. The client gets its response once that connection is free again. */
   | { readonly name: 'confirmed'; readonly fill: CacheFill; readonly head: ResponseHead }
   /** The client gets a stored response, after its own fetch if it has a `fill`. */
-  | { readonly name: 'served'; readonly fill: CacheFill | null; readonly event: CacheEvent };
+  | {
+      readonly name: 'served';
+      readonly fill: CacheFill | null;
+      readonly event: CacheEvent;
+      readonly wasForwarded: boolean;
+    };
 
 const OFF: Phase = { name: 'off' };
 
@@ -83,7 +106,7 @@ export class CachedRequest implements CacheHooks {
   }
 
   get hidesFailure(): boolean {
-    return this.event === 'stale-if-error' && this.#fill !== null;
+    return this.#phase.name === 'served' && this.#phase.event === 'stale-if-error' && this.#phase.wasForwarded;
   }
 
   get isStoring(): boolean {
@@ -99,7 +122,7 @@ export class CachedRequest implements CacheHooks {
     if (cache === null) return this.#pass('no-memory');
     const key = new CacheKey(exchange, route, pool, config);
     if (!key.isCacheable) return this.#pass('request');
-    this.#look((this.#lookup = { exchange, cache, key, pool, config, found: null }));
+    this.#look((this.#lookup = { exchange, cache, key, pool, config, found: null, isKnown: false }));
   }
 
   #pass(event: CacheEvent): void {
@@ -115,22 +138,28 @@ export class CachedRequest implements CacheHooks {
     const text = first?.stored.status === 0 ? key.variant(exchange, first.stored.vary) : key.text;
     const found = first?.stored.status === 0 ? cache.get(text, purges) : first;
     const entry = found !== null && mayServe(found.stored, key.audience, config) ? found : null;
-    const staleMs = entry === null || isOverwritten(cache, entry) ? Infinity : nowMs - entry.stored.expiresMs;
-    if (entry !== null && staleMs < 0) return this.#serve(entry, 'hit');
-    const url = { host: exchange.host, path: exchange.path, pool: this.#pool.spec.name };
+    const staleMs = entry === null || isOutdated(cache, entry) ? Infinity : nowMs - entry.stored.expiresMs;
+    // The clock of this thread may be behind that of the one which has stored a response without a lifetime.
+    if (entry !== null && staleMs < 0 && hasLifetime(entry.stored)) return this.#serve(entry, 'hit');
+    const location = locationOf(lookup);
     // It is useless to wait for a fetch from before a purge, or for that of another audience.
-    this.#hash = hashOf(`${purges.findLast((purge) => covers(purge, url))?.index} ${key.audience}${text}`);
+    this.#hash = hashOf(`${purges.findLast((purge) => covers(purge, location))?.index} ${key.audience}${text}`);
     this.#stale = entry;
     lookup.found = found;
+    lookup.isKnown = first !== null;
     const mark = cache.marks.get(this.#hash, nowMs);
-    const canFill = (this.#canFill = mayFill(key.audience, config, entry?.stored));
+    // The response to a personal request will again have no lifetime, and could not be stored.
+    const isPersonalFile = key.audience !== AUDIENCE.anonymous && entry !== null && !hasLifetime(entry.stored);
+    const canFill = (this.#canFill = mayFill(key.audience, config) && !isPersonalFile);
+    const isRefreshable = entry !== null && Math.max(0, staleMs) < entry.stored.whileRevalidateMs;
     // A stale response needs a request that can refresh it. A plug-in would not see a response in the background.
-    if (entry !== null && staleMs < entry.stored.whileRevalidateMs && canFill && exchange.filters?.hasPlugin !== true) {
+    if (isRefreshable && canFill && exchange.filters?.hasPlugin !== true) {
       if (mark !== MARK.failing) refresh(lookup, this.#hash, entry);
       return this.#serve(entry, 'stale-while-revalidate');
     }
-    if (mark === MARK.failing && this.serveInsteadOfError()) return;
-    if (canFill && mark === MARK.fetching) return this.#wait(lookup, first !== null);
+    // One member's failure must not give the anonymous page to the others.
+    if (mark === MARK.failing && entry !== null && this.serveInsteadOfError()) return;
+    if (canFill && mark === MARK.fetching) return this.#wait(lookup, lookup.isKnown);
     this.#fetch(lookup, canFill && mark === MARK.none);
   }
 
@@ -155,12 +184,9 @@ export class CachedRequest implements CacheHooks {
     const hasWaited = phase.name === 'waiting';
     const sinceMs = hasWaited ? phase.sinceMs : nowMs();
     this.#phase = { name: 'waiting', sinceMs };
-    const waitMs =
-      this.#fallback() !== null
-        ? WAIT_MS.stale
-        : isKnown || hasWaited || wantsPage(exchange)
-          ? WAIT_MS.known
-          : WAIT_MS.unknown;
+    const isOnlyOld = this.#stale !== null && !isOutdated(cache, this.#stale) && this.#fallback() !== null;
+    const fetchMs = isKnown || hasWaited || wantsPage(exchange) ? WAIT_MS.known : WAIT_MS.unknown;
+    const waitMs = isOnlyOld ? WAIT_MS.stale : fetchMs;
     cache.wait(this.#hash, nowMs, (isReleased) => {
       if (exchange.state !== STATE.acting) return true;
       if (nowMs() - sinceMs >= waitMs) {
@@ -174,20 +200,27 @@ export class CachedRequest implements CacheHooks {
 
   // ---- events of the fetch ----
 
-  requestFields(fields: readonly Field[]): readonly Field[] {
-    return this.#config === null ? fields : fetchFields(fields, this.#config, this.#fill?.validated ?? null);
+  requestHead(head: OutgoingRequest): OutgoingRequest {
+    const [lookup, validated] = [this.#lookup, this.#fill?.validated ?? null];
+    if (lookup === null || !mayFill(lookup.key.audience, lookup.config)) return head;
+    const sent = lookup.key.withoutIgnored(head);
+    return validated === null ? sent : withValidators(sent, validated);
   }
 
   responseHead(head: ResponseHead, framing: BodyFraming): boolean {
     const [exchange, fill, lookup] = [this.#exchange, this.#fill, this.#lookup];
-    if (!SAFE_METHODS.has(exchange.method) && head.status < 400) invalidate(exchange, head);
-    if (fill === null || lookup === null) return false;
+    if (!SAFE_METHODS.has(exchange.method) && head.status < 400) expireWritten(exchange, head, this.#config);
+    if (lookup === null) return false;
+    const source = exchange.selector.detouredFrom === null ? sourceOf(this.#pool, exchange.backend) : 'other';
+    if (fill === null) {
+      if (source === 'pool') noteWithdrawal(lookup, head.status);
+      return isFailureStatus(head.status) && this.serveInsteadOfError();
+    }
     const isConfirmed = head.status === 304 && fill.validated !== null;
     // A retry may follow a 304 whose stream was reset.
     this.#phase = isConfirmed ? { name: 'confirmed', fill, head } : { name: 'fetching', fill };
     if (isConfirmed) return true;
     if (isFailureStatus(head.status) && this.serveInsteadOfError()) return true;
-    const source = exchange.selector.detouredFrom === null ? sourceOf(this.#pool, exchange.backend) : 'other';
     fill.head(head, framing, source);
     return false;
   }
@@ -237,11 +270,12 @@ export class CachedRequest implements CacheHooks {
   // ---- stored responses ----
 
   #fallback(): Entry | null {
-    const [entry, lookup] = [this.#stale, this.#lookup];
-    if (entry === null || lookup === null || isOverwritten(lookup.cache, entry)) return null;
-    if (entry.isPurged(this.#exchange.engine.context.table().cachePurges)) return null;
-    const staleMs = Math.max(0, cacheNowMs(this.#exchange) - entry.stored.expiresMs);
-    return staleMs < staleIfErrorMs(entry.stored, lookup.config) ? entry : null;
+    const [entry, lookup] = [this.#lookup?.found ?? null, this.#lookup];
+    if (entry === null || lookup === null) return null;
+    const { exchange, cache, key, config } = lookup;
+    if (!mayReplaceError(entry.stored, key.audience, config)) return null;
+    if (cache.isGone(entry, exchange.engine.context.table().cachePurges)) return null;
+    return sinceExpiryMs(lookup, entry) < staleIfErrorMs(entry.stored, config) ? entry : null;
   }
 
   #serve(entry: Entry, event: CacheEvent, added = NO_FIELDS): void {
@@ -252,7 +286,8 @@ export class CachedRequest implements CacheHooks {
     else if (length >= RESERVED_MIN_BYTES && event === 'hit') return this.#pass('no-memory');
     const nowMs = cacheNowMs(exchange);
     const hasConditions = this.#lookup?.key.hasConditions === true;
-    this.#phase = { name: 'served', fill: this.#fill, event };
+    const wasForwarded = this.#fill !== null || this.#phase.name === 'passing';
+    this.#phase = { name: 'served', fill: this.#fill, event, wasForwarded };
     if (exchange.pool === null) keepInPool(exchange, this.#pool);
     if (event === 'hit' && !hasConditions) return this.#host.replay(hitHead(entry, nowMs), entry.body);
     const conditions = hasConditions ? readConditions((name) => exchange.header(name), exchange.method) : null;
@@ -270,12 +305,30 @@ const wantsPage = (exchange: Exchange): boolean => exchange.header('accept')?.in
 const isOverwritten = (cache: ResponseCache, { stored }: Entry): boolean =>
   cache.marks.writesOf(stored.urlHash) !== stored.writesCount;
 
+/** Whether a change has expired the entry. It may then only replace an error, whatever its lifetime is. */
+const isOutdated = (cache: ResponseCache, entry: Entry): boolean =>
+  entry.expiredAt !== null || isOverwritten(cache, entry);
+
+/** Returns 0 for a fresh entry. */
+function sinceExpiryMs({ exchange, cache }: Lookup, entry: Entry): number {
+  const { stored, expiredAt } = entry;
+  const nowMs = cacheNowMs(exchange);
+  const sinceChangeMs = expiredAt === null ? 0 : exchange.engine.context.table().logNowMs() - expiredAt;
+  const sinceWriteMs = isOverwritten(cache, entry) ? cache.marks.sinceWriteMs(stored.urlHash, nowMs) : 0;
+  return Math.max(nowMs - stored.expiresMs, sinceChangeMs, sinceWriteMs);
+}
+
 /** RFC 9111 §4.4. The entries stay, but need a new fetch. */
-function invalidate({ engine, host, head }: Exchange, response: ResponseHead): void {
-  const marks = engine.cache?.marks;
-  marks?.countWrite(urlHashOf(host, head.target));
+function expireWritten(exchange: Exchange, response: ResponseHead, config: CacheConfig | null): void {
+  const { engine, host, head } = exchange;
+  const expire = (target: string): void =>
+    engine.cache?.marks.countWrite(
+      urlHashOf(host, withoutParameters(target, config?.ignoreQuery)),
+      cacheNowMs(exchange),
+    );
+  expire(head.target);
   for (const name of ['location', 'content-location']) {
     const url = URL.parse(response.field(name) ?? '', `http://${host}${head.target}`);
-    if (url?.hostname === host) marks?.countWrite(urlHashOf(host, url.pathname + url.search));
+    if (url?.hostname === host) expire(url.pathname + url.search);
   }
 }

@@ -14,8 +14,8 @@ import { constant } from './values.ts';
 
 const NO_FILTER = 'There is no cache filter for it, so the backends get every request.';
 const STORE_DIFFERENCES = [
-  'Unlike HAProxy, Flotilla stores no response that sets a cookie or whose request has cookies or credentials; see `ignoreCookies` and `trustBackend`.',
-  'Any status is stored if the backend gives it a lifetime, even in CDN-Cache-Control. Response rules cannot add one.',
+  'Unlike HAProxy, Flotilla stores no response that sets a cookie or whose request has cookies or credentials, and gives such requests only `public` pages; see `ignoreCookies` and `trustBackend`.',
+  'A page, a permanent redirect or a 404 is stored if the backend gives it a lifetime, even in CDN-Cache-Control. Response rules cannot add one.',
 ];
 /** HAProxy decides after the earlier response rules whether to store a response, but Flotilla before them. */
 const RESTRICTING_EDIT =
@@ -100,7 +100,7 @@ function backendStatements({ proxy, frontend, proxies }: Scope): Statement[] {
 function reportSection({ header, statements }: Section, { context: { report } }: Scope): void {
   report.different(
     header,
-    'Responses are stored for as long as the backend allows, without the limit of `max-age`, and not if they have only ETag or Last-Modified. Set `lifetimeMs` if all responses without a lifetime may be shared. Responses with Vary are stored as variants, even without `process-vary`.',
+    'Responses are stored for as long as the backend allows, without the limit of `max-age`, and revalidated each time if they have only ETag or Last-Modified. Set `lifetimeMs` if all responses without a lifetime may be shared. Responses with Vary are stored as variants, even without `process-vary`.',
   );
   for (const statement of statements) {
     const [keyword, value] = statement.words;

@@ -7,12 +7,13 @@ import { durationMs } from '../language/fields.ts';
 import { defineFilter, filterSchema } from './define.ts';
 
 const COOKIE_NAME_PATTERN = "^([!#$%&'+.^_`|~0-9A-Za-z-]+\\*?|\\*)$";
+const PARAMETER_NAME_PATTERN = '^([\\w.~%:@$!+,\\[\\]-]+\\*?|\\*)$';
 
 const schema = filterSchema('cache', 'Stores the responses that anonymous visitors get, if the backend allows that.', {
   lifetimeMs: withDefault(
     durationMs(
       0,
-      'The lifetime of a response with status 200, 301 or 308 that states none. It never applies to a request with cookies or credentials.',
+      'The lifetime of a response with status 200, 301 or 308 that states none. It does not make the response one for visitors with cookies or credentials.',
     ),
     0,
   ),
@@ -33,7 +34,22 @@ const schema = filterSchema('cache', 'Stores the responses that anonymous visito
       {
         maxItems: 64,
         description:
-          'Cookies that mean nothing to the backend, such as those of analytics. They are not forwarded, so a visitor without other cookies is anonymous.',
+          'Cookies that mean nothing to the backend, such as those of analytics. A visitor without other cookies is anonymous. They are removed from a request that can fill the cache.',
+      },
+    ),
+  ),
+  ignoreQuery: sparse(
+    12,
+    Type.Array(
+      Type.String({
+        pattern: PARAMETER_NAME_PATTERN,
+        maxLength: 256,
+        description: 'The name of a parameter as it stands in the URL, or its beginning and `*`.',
+      }),
+      {
+        maxItems: 64,
+        description:
+          'Query parameters that do not change a page, such as `utm_*`. URLs that differ only in them share one page. They are removed from a request that can fill the cache.',
       },
     ),
   ),
@@ -41,7 +57,7 @@ const schema = filterSchema('cache', 'Stores the responses that anonymous visito
     11,
     Type.Boolean({
       description:
-        'Also stores responses to requests with cookies or credentials, and those that set a cookie, if their headers allow it. Next.js allows that for protected pages.',
+        'Follows RFC 9111: stores and shares whatever the headers of a response allow, with any status and despite cookies or credentials. Next.js allows that for protected pages.',
     }),
   ),
 });

@@ -8,8 +8,18 @@ export const PURGE_LIMITS = { prefixesPerHostCount: 100, rowsCount: 2_000 };
 /** A merge frees this part of a limit, so that it is rare. */
 const MERGED_RATIO = 0.1;
 
-const keyOf = ({ host = '', pathPrefix = '', pool = '', keepsImmutable }: CachePurge): string =>
-  JSON.stringify([host, pathPrefix, pool, keepsImmutable === true]);
+/** The keys of released levels have only the first four parts. */
+function keyOf({
+  host = '',
+  pathPrefix = '',
+  pool = '',
+  keepsImmutable,
+  queryDigests = [],
+  expiredAt,
+}: CachePurge): string {
+  const kind = expiredAt === undefined ? queryDigests : ['expiry'];
+  return JSON.stringify([host, pathPrefix, pool, keepsImmutable === true, ...kind]);
+}
 
 export const oldestFirst = (purges: Pick<Purges, 'entries'>): CachePurge[] =>
   Array.from(purges.entries(), ([, row]) => row).sort((a, b) => a.index - b.index);

@@ -13,6 +13,8 @@ export interface CachePurgeCommand extends Envelope {
   /** In canonical form. */
   readonly host: string;
   readonly pathPrefix?: string;
+  /** Makes `pathPrefix` the whole path. */
+  readonly queryDigests?: readonly string[];
 }
 
 declare module '../../../state/state.ts' {
