@@ -7,7 +7,7 @@ import { expect, it } from 'vitest';
 import { fuzz } from './fuzz.ts';
 
 /** The seeds of the cases that once failed. */
-const KEPT_CASES = [1_143_011_783];
+const KEPT_CASES = [1_143_011_783, 1_484_824_701];
 
 it('forwards only what a strict reference parser reads the same way, in new cases', async () => {
   const { disagreements } = await fuzz({ seed: freshSeed(), casesCount: rounds(1_000, 10_000) });

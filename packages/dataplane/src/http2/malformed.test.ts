@@ -52,6 +52,10 @@ describe('malformed HTTP/2 requests', () => {
         [':path', '/'],
       ],
     ],
+    ['an empty Host without :authority', [...getFields().slice(0, 3), ['host', '']]],
+    ['an empty Host beside :authority', getFields(['host', ''])],
+    ['an empty :authority', [...getFields().slice(0, 3), [':authority', '']]],
+    ['an empty :authority beside a Host', [...getFields().slice(0, 3), [':authority', ''], ['host', 'a']]],
     [
       'user information in :authority',
       [

@@ -110,7 +110,9 @@ function addFields(fields: Field[], list: readonly DecodedField[], from: number,
     // An extended CONNECT has no use for a key (RFC 8441 §5), but Node.js sends one. The backend gets only ours.
     else if (kind !== KIND.webSocketKey || pseudo.protocol === '') fields.push(decoded.field);
   }
-  if (host === null) return ERROR.badHost;
+  // `:scheme` is http or https, and such a URI is invalid without a host (RFC 9113 §8.3.1, RFC 9110 §4.2.1). Only
+  // HTTP/1 defines an empty Host, for a target that has no authority.
+  if (host === null || host.value === '') return ERROR.badHost;
   if (cookies !== '') fields.push(COOKIE.with(hasEmptyCookie ? trimBlanks(cookies) : cookies));
   return null;
 }
