@@ -133,3 +133,10 @@ it('accepts an app that needs a certificate or a CA of the cluster, and says so'
   expect(warnings).toEqual([]);
   expect(linesOf(notChecked).filter((line) => line.includes('a certificate or CA'))).toHaveLength(2);
 });
+
+it('refuses an app with too many routes before it expands them', async () => {
+  const hosts = Array.from({ length: 100 }, (_, at) => `h${at}.test`);
+  const routes = Array.from({ length: 500 }, (_, at) => ({ match: { pathPrefix: `/p${at}/` } }));
+  const errors = await errorsOf(JSON.stringify({ app: 'shop', hosts, backends: ['10.0.0.1:80'], routes }));
+  expect(errors).toEqual([expect.stringMatching(/^a\.yaml:.*routes: are copied to each of 100 hosts/)]);
+});

@@ -1,6 +1,6 @@
 /** Reads the apps of a file or directory, and reports problems at their location in its files. */
 import { type ErrorDetail, FlotillaError, isObject, rewordMessage } from '@flotilla/shared';
-import { type App, AppSchema, sizeErrors, validateApp } from '@flotilla/shared/apps';
+import { type App, AppSchema, validateApp } from '@flotilla/shared/apps';
 import { canonicalize } from '@flotilla/shared/yaml';
 import { ApiError } from '../client/index.ts';
 import { type ConfigFiles, ConfigSource, printWarnings, refuse } from '../document/config-source.ts';
@@ -114,11 +114,7 @@ export class AppInput {
 function readApp(source: ConfigSource, errors: Located[]): App | null {
   const { value, errors: refused } = canonicalize(AppSchema, source.document);
   const validated = validateApp(value);
-  if (validated.ok && refused.length === 0) {
-    const oversized = [...sizeErrors(validated.value)];
-    errors.push(...oversized.map((error) => source.locate(error)));
-    return oversized.length === 0 ? validated.value : null;
-  }
+  if (validated.ok && refused.length === 0) return validated.value;
   // Validation would quote a refused value, which may be a URL with a password.
   const others = validated.ok ? [] : validated.errors.filter(({ path }) => !refused.some((own) => own.path === path));
   errors.push(...[...refused, ...others.map((error) => withAdvice(error, value))].map((error) => source.locate(error)));

@@ -13,7 +13,5 @@ export * from './host-routes.ts';
 export * from './hosts.ts';
 export * from './orders.ts';
 export * from './pool-defaults.ts';
-export * from './rules.ts';
 export * from './schema.ts';
 export * from './site-view.ts';
-export * from './size.ts';

@@ -1,6 +1,6 @@
 /** Tests the size limit of the configuration: its estimates, whose memory counts, and what is accepted above it. */
 import type { FlotillaError } from '@flotilla/shared';
-import { type App, measureApp } from '@flotilla/shared/apps';
+import { type App } from '@flotilla/shared/apps';
 import { sizeLimitBytes, sizeOf } from '@flotilla/shared/schema';
 import { seeds } from '@flotilla/shared/testing';
 import fc from 'fast-check';
@@ -17,6 +17,7 @@ import { proposeRollback } from './planning/rollback.ts';
 import { refuseEstimatedGrowth, refuseGrowth } from './planning/size.ts';
 import { maintenanceFilter, type MaintenancePage } from './resources/maintenance.ts';
 import { AppLog } from './testing/app-log.ts';
+import { measureApp } from './expansion/size.ts';
 
 const MIB = 1_048_576;
 const range = <T>(length: number, make: (at: number) => T): T[] => Array.from({ length }, (_, at) => make(at));

@@ -1,7 +1,8 @@
 /** The validation of an app, and the resources that it is expanded to. */
-import { type App, type ExpandOptions, validateApp } from '@flotilla/shared/apps';
+import { type App, validateApp } from '@flotilla/shared/apps';
 import { describe, expect, it } from 'vitest';
 import { expandApp } from './expand.ts';
+import { type ExpandOptions } from './rules.ts';
 
 const SHOP: App = { app: 'shop', hosts: ['shop.test'], backends: [{ id: 'b1', address: '127.0.0.1:9' }] };
 const [http, https] = [

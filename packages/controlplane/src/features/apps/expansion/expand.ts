@@ -2,17 +2,15 @@
 import {
   type App,
   DEFAULT_PORTS,
-  type ExpandOptions,
   type Listener,
   mainPoolOf,
   type Route,
-  rulesFor,
-  rulesOf,
   withSiteDefaults,
 } from '@flotilla/shared/apps';
 import { backendId } from '@flotilla/shared/yaml';
 import type { HostPlacement, ListenerRef, Placement } from './placement.ts';
 import type { Resources } from './resources.ts';
+import { type ExpandOptions, rulesFor, rulesOf } from './rules.ts';
 
 export function expandApp(app: App, placement: Placement, options: ExpandOptions = {}): Resources {
   const main = mainPoolOf(app, options.poolName ?? app.app);

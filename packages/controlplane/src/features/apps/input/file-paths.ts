@@ -1,5 +1,6 @@
 /** Translates paths in the resources of an app to paths in its file. */
-import { type App, mainPoolOf, rulesOf } from '@flotilla/shared/apps';
+import { type App, mainPoolOf } from '@flotilla/shared/apps';
+import { rulesOf } from '../expansion/rules.ts';
 
 /** Joins parts of a path, any of which may be empty. */
 export const joinPath = (...parts: readonly string[]): string =>

@@ -1,10 +1,11 @@
 /** Translates the paths of errors and warnings about resources to paths in the request that has the apps. */
 import type { ErrorDetail } from '@flotilla/shared';
-import { type Route, rulesOf, siteOf } from '@flotilla/shared/apps';
+import { type Route, siteOf } from '@flotilla/shared/apps';
 import type { ReadonlyState } from '../../../state-machine/index.ts';
 import { itemPath, joinPath, routePath } from './file-paths.ts';
 import { keyOf } from '../state/rows.ts';
 import type { Target } from '../planning/target.ts';
+import { rulesOf } from '../expansion/rules.ts';
 
 interface Item {
   readonly name: string;

@@ -1,15 +1,6 @@
 /** Checks an app as far as that needs no cluster. All paths are those of its file. */
 import { type Config, type ErrorDetail, type FlotillaError, isObject, KIND_OF } from '@flotilla/shared';
-import {
-  type App,
-  AppSchema,
-  covers,
-  DEFAULT_PORTS,
-  isAddress,
-  rulesOf,
-  sizeErrors,
-  validateApp,
-} from '@flotilla/shared/apps';
+import { type App, AppSchema, covers, DEFAULT_PORTS, isAddress, validateApp } from '@flotilla/shared/apps';
 import { routeFindings } from '@flotilla/shared/runtime';
 import { NEWEST_LEVEL, type Validated, validateConfig, validateRelations } from '@flotilla/shared/schema';
 import { canonicalize } from '@flotilla/shared/yaml';
@@ -17,6 +8,8 @@ import { expandApp } from '../expansion/expand.ts';
 import { ALL_KEPT, findContentErrors, invalidInput } from '../../configuration/index.ts';
 import { type Reference, referencesIn, withStandIns } from '../../configuration/state/index.ts';
 import { itemPath, routePath, within } from './file-paths.ts';
+import { rulesOf } from '../expansion/rules.ts';
+import { sizeErrors } from '../expansion/size.ts';
 
 export interface ParsedApp {
   readonly app: App;

@@ -2,6 +2,8 @@
 import { type ErrorDetail, FlotillaError } from '@flotilla/shared';
 import type { App } from '@flotilla/shared/apps';
 import { checkDocument, type DocumentCheck } from '../../configuration/index.ts';
+import { sizeErrors } from '../expansion/size.ts';
+import { within } from '../input/file-paths.ts';
 import { OfflineCluster, refusal } from './offline-cluster.ts';
 
 /** Like the body of `POST /v1/apps`, without short forms. */
@@ -11,6 +13,8 @@ export interface AppFiles {
 }
 
 export function checkAppsOffline({ apps, config = {} }: AppFiles): DocumentCheck {
+  const oversized = apps.flatMap((app, at) => Array.from(sizeErrors(app), within(`apps[${at}]`)));
+  if (oversized.length > 0) throw refusal(oversized);
   const cluster = new OfflineCluster(config);
   for (const [at, app] of apps.entries()) cluster.add(app, `apps[${at}]`);
   const { warnings, notChecked } = checkAssuming(cluster);

@@ -1,7 +1,7 @@
 /** Decides what one app is to be after it is applied, deleted, or put into maintenance. */
 import { isDeepStrictEqual } from 'node:util';
 import { type ErrorDetail, isSame, type StoredListener } from '@flotilla/shared';
-import { type App, DEFAULT_PORTS, namesOf, type Pool, publishedHttpsPort } from '@flotilla/shared/apps';
+import { type App, DEFAULT_PORTS, namesOf, type Pool } from '@flotilla/shared/apps';
 import { HTTP_USE, withCurrentDefaults, withDefaultsOf } from '@flotilla/shared/schema';
 import { expandApp } from '../expansion/expand.ts';
 import type { Placement } from '../expansion/placement.ts';
@@ -54,6 +54,7 @@ import {
   siteOfVersion,
   versionContent,
 } from '../resources/versions.ts';
+import { publishedHttpsPort } from '../resources/client-ports.ts';
 
 export function planApp(batch: Batch, wish: Wish): Target {
   const { state, options } = batch;

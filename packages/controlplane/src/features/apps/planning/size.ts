@@ -1,11 +1,12 @@
 /** Holds a change of apps to the size limit of the configuration: by an estimate before it is expanded, and then exactly. */
-import { type App, explainSize, measureApp } from '@flotilla/shared/apps';
+import { type App } from '@flotilla/shared/apps';
 import { type Cause, refuseEstimate, refuseSize, sizeOfState } from '../../../host/size-limit.ts';
 import type { ReadonlyState } from '../../../state-machine/index.ts';
 import { within } from '../input/file-paths.ts';
 import { appOf } from '../resources/versions.ts';
 import type { AppRecord } from '../state/commands.ts';
 import { currentVersion, liveApp, sizeOfVersions } from '../state/rows.ts';
+import { explainSize, measureApp } from '../expansion/size.ts';
 
 interface Given {
   readonly app: App;

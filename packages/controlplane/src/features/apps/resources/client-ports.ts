@@ -1,6 +1,6 @@
 /** Tells under which URL clients reach an app on this node, and which of its ports they cannot reach. */
 import type { ErrorDetail } from '@flotilla/shared';
-import { clientPort } from '@flotilla/shared/apps';
+import { type App, clientPort, DEFAULT_PORTS } from '@flotilla/shared/apps';
 import type { ListenerRef } from '../expansion/placement.ts';
 import type { ControlSettings } from '../../../ports.ts';
 import { type Origin, originName } from './site.ts';
@@ -11,6 +11,13 @@ export type NodePorts = Pick<ControlSettings, 'nodeId' | 'portOffset' | 'publish
 /** Returns the ports of listeners that are published, or none outside a container. */
 export function reachablePorts({ portOffset, publishedPorts = [] }: NodePorts): number[] {
   return publishedPorts.map(({ target }) => target - portOffset);
+}
+
+/** Clients of a published HTTP port must be redirected to a port of the host. Returns undefined outside a container. */
+export function publishedHttpsPort(node: NodePorts, site: Pick<App, 'httpPort' | 'httpsPort'>): number | undefined {
+  const { httpPort = DEFAULT_PORTS.http, httpsPort = DEFAULT_PORTS.https } = site;
+  if (!node.publishedPorts?.length || httpPort === null || clientPort(node, httpPort) === null) return undefined;
+  return clientPort(node, httpsPort) ?? undefined;
 }
 
 export function unpublishedWarnings(node: NodePorts, { port, protocol }: ListenerRef): ErrorDetail[] {

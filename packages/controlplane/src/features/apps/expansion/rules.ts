@@ -1,9 +1,15 @@
-/** Lists the routes that an app's file describes. The command needs them to check its size before it sends the file. */
-import { actionsOf } from '../schema/index.ts';
-import { backendId } from '../short-forms/index.ts';
-import type { Filter, Route } from './document.ts';
-import { canonicalHost, hostOf, isConditional } from './hosts.ts';
-import { type App, mainPoolOf } from './schema.ts';
+/** Lists the routes that an app's file describes. */
+import {
+  type App,
+  canonicalHost,
+  type Filter,
+  hostOf,
+  isConditional,
+  mainPoolOf,
+  type Route,
+} from '@flotilla/shared/apps';
+import { actionsOf } from '@flotilla/shared/schema';
+import { backendId } from '@flotilla/shared/yaml';
 
 export interface ExpandOptions {
   /** The name for the pool of `backends`. A site that was taken over keeps its pool, and with it its health and sessions. */

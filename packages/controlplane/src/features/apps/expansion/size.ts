@@ -1,9 +1,8 @@
 /** Counts what an app expands to, without expanding it. Each host gets a copy of its routes, and each route of its filters. */
-import type { ErrorDetail } from '../errors.ts';
-import { ITEM_BYTES, ROUTES_MAX_COUNT, sizeOf } from '../schema/index.ts';
-import type { Route } from './document.ts';
+import type { ErrorDetail } from '@flotilla/shared';
+import { type App, mainPoolOf, type Route } from '@flotilla/shared/apps';
+import { ITEM_BYTES, ROUTES_MAX_COUNT, sizeOf } from '@flotilla/shared/schema';
 import { rulesFor, rulesOf } from './rules.ts';
-import { type App, mainPoolOf } from './schema.ts';
 
 /** A version of an app stores its expansion as one text, which must fit into a command of the log. */
 const EXPANSION_MAX_MIB = 12;
