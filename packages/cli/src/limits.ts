@@ -28,8 +28,8 @@ export const SAMPLE_BODY_MAX_BYTES = 1 << 30;
 export const SAMPLE_KEEP_ALIVE_MS = 650_000;
 export const SAMPLE_STOP_MS = 1_000;
 
-/** How long the demo waits for its processes to become ready. */
-export const DEMO_READY_MS = 60_000;
+/** How often the demo names the processes that have not become ready yet. */
+export const DEMO_REMINDER_MS = 30_000;
 export const DEMO_POLL_MS = 100;
 export const DEMO_WATCH_MS = 1_000;
 /** These two limits keep the demo's shutdown under five seconds. */

@@ -8,9 +8,9 @@ import { EXIT } from '@flotilla/shared';
 import { sendRequest } from '@flotilla/shared/runtime';
 import { CliError } from '../cli-error.ts';
 import { FLOTILLA } from '../invocation.ts';
-import { DEMO_POLL_MS, DEMO_READY_MS, DEMO_STOP_MS, DEMO_WATCH_MS } from '../limits.ts';
+import { DEMO_POLL_MS, DEMO_REMINDER_MS, DEMO_STOP_MS, DEMO_WATCH_MS } from '../limits.ts';
 import { colors, show } from '../output/index.ts';
-import { Deadline, NotYet, poll, waitFor } from '../wait.ts';
+import { Deadline, poll } from '../wait.ts';
 import { greeting } from './greeting.ts';
 import type { DemoPart, DemoPlan } from './plan.ts';
 import { takenPorts } from './ports.ts';
@@ -98,9 +98,10 @@ export class Demo {
     child.stdin?.on('error', () => undefined);
   }
 
+  /** Only the exit of a process fails the start. A time limit would also fail it on a slow or busy machine. */
   async #untilReady(startedMs: number): Promise<void> {
     const waiting = new Set(this.#parts);
-    const attempt = async (): Promise<NotYet | null> => {
+    const listUnready = async (): Promise<string[]> => {
       await Promise.all(
         [...waiting].map(async (part) => {
           const ready = await isReady(part);
@@ -112,16 +113,14 @@ export class Demo {
           if (ready) show(`  ${part.id} is ready (${((performance.now() - startedMs) / 1000).toFixed(1)} s)`);
         }),
       );
-      if (waiting.size === 0 || this.#stopping !== null) return null;
-      return new NotYet([...waiting].map((part) => part.id).join(', '));
+      return this.#stopping === null ? [...waiting].map((part) => part.id) : [];
     };
-    const onTimeout = ({ reason: ids }: NotYet): never => {
-      throw new CliError(
-        EXIT.unavailable,
-        `${ids}: not ready after ${DEMO_READY_MS / 1000} s; logs are in ${this.#plan.data}`,
-      );
-    };
-    await waitFor(attempt, { everyMs: DEMO_POLL_MS, deadline: new Deadline(DEMO_READY_MS), onTimeout });
+    for (;;) {
+      const deadline = new Deadline(DEMO_REMINDER_MS);
+      const ids = await poll(listUnready, { until: ({ length }) => length === 0, everyMs: DEMO_POLL_MS, deadline });
+      if (ids.length === 0) return;
+      show(`  still waiting for ${ids.join(', ')}; logs are in ${this.#plan.data}; Ctrl-C stops the demo`);
+    }
   }
 
   async #stopInOrder(): Promise<void> {
