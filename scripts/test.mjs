@@ -6,7 +6,8 @@
  */
 import { spawn, spawnSync } from 'node:child_process';
 import { randomInt } from 'node:crypto';
-import { mkdirSync, readFileSync, rmSync } from 'node:fs';
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { getPriority } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
@@ -105,11 +106,25 @@ const environment = {
 const secondsSince = (startMs) => `${((Date.now() - startMs) / 1000).toFixed(1)} s`;
 
 /**
+ * A detached child begins a session, and with autogroups (sched(7)), niceness counts only within a session. Without
+ * this, `nice npm test` would take as much CPU time from other programs as `npm test`.
+ */
+function passOnNiceness({ pid }) {
+  if (getPriority() === 0) return;
+  try {
+    writeFileSync(`/proc/${pid}/autogroup`, String(getPriority()));
+  } catch {
+    // The kernel has no autogroups, or it limits how often an ordinary user changes them.
+  }
+}
+
+/**
  * Runs a command in its own process group, so that its children are killed with it. Returns an error message, or null.
  */
 function execute([program, ...args], moreEnvironment = {}) {
   const env = { ...environment, ...moreEnvironment };
   const child = spawn(program, args, { cwd: root, env, detached: true, stdio: ['ignore', 'inherit', 'inherit'] });
+  passOnNiceness(child);
   const signalGroup = (signal) => {
     try {
       process.kill(-Number(child.pid), signal);

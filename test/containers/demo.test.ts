@@ -10,13 +10,18 @@ import { Shell } from '../manual/shell.ts';
 
 /** The service publishes no ports, so in a project of its own it can run beside the other pages for Compose. */
 const PROJECT = 'flotilla-manual-demo';
+/**
+ * By default, each container gets the same share of a busy machine. This one has seven processes, whereas each node and
+ * backend of the other tests has a container of its own.
+ */
+const CPU_SHARES = 7 * 1_024;
 const TASK_PAGES = ['health-checks', 'load-balancing', 'sticky-sessions', 'configuration'];
 
 it('gets the results that the task pages show in the demo container', { timeout: PAGE_TIMEOUT_MS }, async (context) => {
   const host = await shellInCopy(context, PROJECT, PROJECT);
   const parentDirectory = host.directory;
   const cwd = join(parentDirectory, PROJECT);
-  const services = { demo: { volumes: [`${parentDirectory}:${parentDirectory}`] } };
+  const services = { demo: { cpu_shares: CPU_SHARES, volumes: [`${parentDirectory}:${parentDirectory}`] } };
   writeFileSync(join(cwd, 'docker-compose.override.yml'), JSON.stringify({ services }));
   const [create, enter, remove] = demoSteps('With Docker Compose', 'compose').map(({ command }) => command);
   const wrapper = enter!.replace(/ bash$/, '').split(' ');
