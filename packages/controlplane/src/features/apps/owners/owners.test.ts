@@ -138,6 +138,7 @@ describe('after the deletion of an app', () => {
   }
 
   it.for([
+    ['the same token', () => undefined],
     ['a newer token', (log: AppLog) => createToken(log, 'new')],
     ['no token left', (log: AppLog) => log.must({ type: 'token.revoke', name: 'old' })],
   ] as const)("starts afresh with an admin's file if the app has %s, but not with a rollback", ([, changeTeam]) => {
@@ -152,10 +153,17 @@ describe('after the deletion of an app', () => {
     expect(ownersIn(restored)).toEqual({ named: 'shop', other: 'shop', lent: 'cluster + shop' });
   });
 
-  it("continues the app with an admin's file if its tokens are the same", () => {
-    const log = start();
-    expect(warningsOf(log.apply(appOf('shop')))).toContain('the secret other of the deleted app shop returns to it');
-    expect(ownersIn(log)).toEqual({ named: 'shop', other: 'shop', lent: 'cluster + shop' });
+  it('passes on no secret or permission of an app without a token, and keeps the history of one that has left none', () => {
+    const log = new AppLog();
+    store(log, 'own', 'one', of('shop'));
+    store(log, 'lent', 'one', { ownership: { allow: ['blog'] } });
+    for (const app of ['shop', 'blog', 'wiki']) {
+      log.apply(appOf(app));
+      log.delete(app);
+      log.apply(appOf(app));
+    }
+    expect(ownersIn(log)).toEqual({ own: 'cluster', lent: 'cluster' });
+    expect(log.state.apps.get('wiki')?.versions).toHaveLength(2);
   });
 });
 

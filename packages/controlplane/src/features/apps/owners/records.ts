@@ -8,7 +8,7 @@ import type { Options, Target, Wish } from '../planning/target.ts';
 import type { AppRecord } from '../state/commands.ts';
 import { storesItemOwners } from '../state/item-owners.ts';
 import { isRestrictedSince } from '../state/restored-items.ts';
-import { isForNewTeam } from './new-team.ts';
+import { startsAfresh } from './new-team.ts';
 import { ownerRowOf } from './owner-of.ts';
 
 /**
@@ -26,7 +26,7 @@ export function withOwnership(
   for (const [at, wish] of wishes.entries()) {
     const { app } = wish.app;
     const previous = targets[at]?.previous?.name ?? app;
-    const startsOver = isForNewTeam(state, wish, options);
+    const startsOver = startsAfresh(state, wish, options);
     const needed = namedItems(wish).filter(({ key }) => startsOver || !isPermitted(state, key, previous));
     if (wish.restores !== undefined) refuseWithdrawn(state, wish, needed);
     const uses = [...new Set(needed.map(({ key }) => key))];
