@@ -2,6 +2,7 @@
  * The hooks through which the runtime part of a feature extends a node. All are optional and run in the order of the
  * feature list.
  */
+import type { Problem } from '@flotilla/shared';
 import type { FastifyInstance } from 'fastify';
 import type { Caller } from '../api/auth.ts';
 import type { ScopeGate } from '../api/scope-gate.ts';
@@ -21,6 +22,8 @@ export interface FeatureHooks {
   readonly metrics?: (member: Member | null) => readonly Family[];
   /** What is wrong with the cluster. Every node can find it by itself. Called only on demand and after changes. */
   readonly clusterFindings?: (state: ReadonlyState) => readonly Finding[];
+  /** Returns a function that names the apps to which a problem belongs. Only one feature has this hook. */
+  readonly problemAppFinder?: (state: ReadonlyState) => (problem: Problem) => string[];
   /** Changes with this node's own problems. Peers see it in their readiness checks, and then fetch the problems. */
   readonly problemsDigest?: () => string | undefined;
   /** The latest traffic sample, which peers fetch with their readiness checks. */

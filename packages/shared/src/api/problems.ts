@@ -23,7 +23,15 @@ const problemFields = {
 
 export const PROBLEM_RESPONSES = {
   'GET /v1/problems': object({
-    items: array(object(problemFields), 'The worst come first.'),
+    items: array(
+      object({
+        ...problemFields,
+        apps: Type.Optional(
+          strings('The apps that own the subject, or use that pool or certificate. Absent if there are none.'),
+        ),
+      }),
+      'The worst come first.',
+    ),
     omittedCount: integer('The number of further problems, none of which is worse than the last item.'),
     isComplete: boolean('False while the node starts, or if a live node has not reported. Problems may be missing.'),
     nodes: peerResults,

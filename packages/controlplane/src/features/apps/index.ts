@@ -10,10 +10,12 @@ import { configContext } from '../configuration/index.ts';
 import type { AppFollower } from './follow/follower.ts';
 import { providedRivals, takenHosts } from './gate/rivals.ts';
 import { hasAppItems } from './owners/owner-of.ts';
+import { problemAppFinder } from './resources/problem-apps.ts';
 import { unroutedHosts } from './resources/unrouted.ts';
 import type { AppFiles } from './offline/check.ts';
 import { appRoutes } from './routes.ts';
 
+export { subjectKindOf } from './resources/problem-apps.ts';
 export { fileOfApp } from './resources/versions.ts';
 export { Holdings, type ItemKind } from './scope/holdings.ts';
 export { checkBackend } from './scope/scope-backend.ts';
@@ -48,6 +50,7 @@ export const apps: Feature = (services) => ({
       },
     });
   },
+  problemAppFinder,
   clusterFindings: (state) => [
     ...takenHosts(state),
     ...unroutedHosts(state),

@@ -7,7 +7,7 @@ import { type Problem, PROBLEM_CODES } from '@flotilla/shared';
 import { callerOf } from '../../api/exchange.ts';
 import { routeGroup } from '../../api/route.ts';
 import { type Family, family, type Labels } from '../../metrics/exposition.ts';
-import type { Feature } from '../../node/feature.ts';
+import type { Feature, NodeServices } from '../../node/feature.ts';
 import type { ReadonlyState } from '../../state-machine/index.ts';
 import { DEFAULTS } from './defaults.ts';
 import { NO_PROBLEMS } from './own-report.ts';
@@ -54,7 +54,10 @@ export const problems: Feature = (node) => {
       routes.add('GET /v1/problems', {
         summary: 'List the current problems of the cluster',
         role: 'viewer',
-        handle: async (request) => (await monitor()?.refreshedList(callerOf(request))) ?? UNKNOWN,
+        handle: async (request) => {
+          const list = (await monitor()?.refreshedList(callerOf(request))) ?? UNKNOWN;
+          return { ...list, items: withApps(node, list.items) };
+        },
       });
       routes.add('GET /v1/problems/own', {
         summary: 'Internal: list the problems that only this node finds',
@@ -64,6 +67,15 @@ export const problems: Feature = (node) => {
     },
   };
 };
+
+function withApps({ api, features }: NodeServices, items: readonly Problem[]) {
+  if (items.length === 0) return [];
+  const finders = features().flatMap((feature) => feature.problemAppFinder?.(api.host().state) ?? []);
+  return items.map((problem) => {
+    const apps = finders.flatMap((appsOf) => appsOf(problem));
+    return { ...problem, ...(apps.length > 0 && { apps }) };
+  });
+}
 
 /** Each code always has a series with its usual severity, so that a dashboard can tell zero from no data. */
 function problemFamily(items: readonly Problem[]): Family {

@@ -111,3 +111,14 @@ it('reports a host that has lost its route until the file is applied again', asy
   await must(admin('PUT', '/v1/apps/news?edits=overwrite', file('news')));
   await waitFor('its end', async () => (await unrouted()).length === 0);
 });
+
+it('names the apps of a problem, including the users of a shared pool, and only those that the caller may see', async () => {
+  const appsOf = async (call: Call, subject: string, query = ''): Promise<unknown> =>
+    (await must(call('GET', `/v1/problems${query}`))).items.find((item: Problem) => item.subject === subject)?.apps;
+  await apply('search', { routes: [{ match: { pathPrefix: '/all' }, pool: 'common' }] });
+  await must(admin('PATCH', '/v1/pools/common/backends/127-0-0-1-2', { state: 'draining' }));
+  await waitFor('the problem', async () => (await appsOf(admin, 'common/127-0-0-1-2')) !== undefined);
+  expect(await appsOf(admin, 'common/127-0-0-1-2')).toEqual(['search', 'shop']);
+  expect(await appsOf(admin, 'common/127-0-0-1-2', '?app=shop')).toEqual(['shop']);
+  expect(await appsOf(team, 'blog/b1')).toEqual(['blog']);
+});

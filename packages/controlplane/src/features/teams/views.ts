@@ -8,14 +8,12 @@ import {
   type ErrorDetail,
   isObject,
   type NodeStatus,
-  type Problem,
-  type ProblemCode,
   routeId,
   type TopologyListener,
   type Usage,
 } from '@flotilla/shared';
 import { servesHttp, siteOf } from '@flotilla/shared/apps';
-import type { Holdings, ItemKind } from '../apps/index.ts';
+import { type Holdings, subjectKindOf } from '../apps/index.ts';
 import { compiledRoute } from '../configuration/state/index.ts';
 import { isOwnGuard } from './checks.ts';
 import type { Call } from './call.ts';
@@ -200,47 +198,14 @@ export function traffic(body: ApiResponse<'GET /v1/traffic'>, { own }: Call): ty
   };
 }
 
-/** What the subject of a problem names. A team also sees the faults of the cluster that keep its clients or changes out. */
-const SUBJECTS: Partial<Record<ProblemCode, ItemKind | 'app' | 'listener' | 'guard' | 'token' | 'cluster'>> = {
-  'site-failing': 'host',
-  'clients-giving-up': 'host',
-  'certificate-wrong': 'host',
-  'host-taken': 'host',
-  'host-without-route': 'host',
-  'login-unrestricted': 'app',
-  'pool-down': 'pool',
-  'pool-overloaded': 'pool',
-  'backend-down': 'pool',
-  'backend-avoided': 'pool',
-  'backend-rejecting': 'pool',
-  'backend-drained': 'pool',
-  'backend-starting': 'pool',
-  'discovery-failing': 'pool',
-  'deployment-failed': 'pool',
-  'certificate-expiring': 'certificate',
-  'certificate-order-failed': 'certificate',
-  'certificate-incomplete': 'certificate',
-  'change-undone': 'guard',
-  'change-unconfirmed': 'guard',
-  'token-expiring': 'token',
-  'no-quorum': 'cluster',
-  'node-removed': 'cluster',
-  'node-down': 'cluster',
-  'node-not-ready': 'cluster',
-  'node-overloaded': 'cluster',
-  'listener-failing': 'listener',
-  'address-without-holder': 'cluster',
-  'address-unreachable': 'cluster',
-  'address-conflict': 'cluster',
-};
-
 function mayUseListener(own: Holdings, name: string): boolean {
   const app = own.state.appClaims.get(`listener/${name}`);
   return app === undefined || own.hasApp(app);
 }
 
+/** A team also sees the failures of the cluster that keep its clients or changes out. */
 function isOwnProblem({ code, subject }: { readonly code: string; readonly subject: string }, { own }: Call): boolean {
-  const kind = Object.hasOwn(SUBJECTS, code) ? SUBJECTS[code as ProblemCode] : undefined;
+  const kind = subjectKindOf(code);
   if (kind === undefined || kind === 'cluster') return kind === 'cluster';
   if (kind === 'guard') return isOwnGuard(own, own.state.guards.get(subject)) || own.hasRevision(Number(subject));
   if (kind === 'certificate') return concernsApps(own, subject);
@@ -252,9 +217,12 @@ function isOwnProblem({ code, subject }: { readonly code: string; readonly subje
 
 export function problems(body: ApiResponse<'GET /v1/problems'>, call: Call): typeof body {
   const items = body.items.filter((problem) => isOwnProblem(problem, call));
-  const withCause = (problem: Problem): Problem =>
-    items.some(({ id }) => id === problem.causeId) ? problem : { ...problem, causeId: null };
-  return { ...body, items: items.map(withCause) };
+  const shown = items.map(({ apps = [], causeId, ...problem }) => {
+    const own = apps.filter((app) => call.own.hasApp(app));
+    const isCauseShown = items.some(({ id }) => id === causeId);
+    return { ...problem, causeId: isCauseShown ? causeId : null, ...(own.length > 0 && { apps: own }) };
+  });
+  return { ...body, items: shown };
 }
 
 /** The target of a change of a pool or a backend is written as `pool NAME` or `backend POOL/ID`. */

@@ -19,7 +19,7 @@ const PAGES: Readonly<Record<string, string>> = {
 };
 
 /** Returns the pool that a problem is about, if any. */
-export const poolOf = ({ code, subject }: Pick<Problem, 'code' | 'subject'>): string | undefined =>
+const poolOf = ({ code, subject }: Pick<Problem, 'code' | 'subject'>): string | undefined =>
   /^(pool|backend|discovery|deployment)-/.test(code) ? subject.split('/')[0] : undefined;
 
 export function nextPage(

@@ -1,8 +1,7 @@
 /** Joins each app with its certificates and its problems. */
-import type { AppSummary, BackendHealth, CertificateStatus, ClusterCondition } from '@flotilla/shared/api';
+import type { ApiResponse, AppSummary, BackendHealth, CertificateStatus, ClusterCondition } from '@flotilla/shared/api';
 import type { Problem } from '@flotilla/shared/problems';
 import { backendKey, backendState, type State } from '../../cluster/health.ts';
-import { poolOf } from '../../cluster/next-step.ts';
 import { figure } from '../../ui/format.ts';
 import { problemsFirst } from '../backends/rows.ts';
 import { type Row as CertificateRow, rowsOf } from '../certificates/rows.ts';
@@ -14,18 +13,6 @@ export interface AppRow extends AppSummary {
   readonly certificate: CertificateRow | undefined;
   /** Worst first. */
   readonly problems: readonly Problem[];
-}
-
-const HOST_CODES = ['site-failing', 'clients-giving-up', 'host-taken', 'host-without-route', 'certificate-wrong'];
-
-/** The code determines what the subject is, because a pool can have the name of a node or of a certificate. */
-function concerns(problem: Problem, app: AppSummary, certificates: readonly string[]): boolean {
-  const { code, subject } = problem;
-  if (HOST_CODES.includes(code)) return app.hosts.some(({ host }) => host === subject);
-  if (code.startsWith('certificate-')) return certificates.includes(subject);
-  if (code === 'login-unrestricted') return subject === `app/${app.name}`;
-  if (code === 'listener-failing') return subject === app.listener;
-  return [...app.pools, ...app.routedPools].includes(poolOf(problem) ?? '');
 }
 
 /** Counts, by pool, the backends that pass their checks but are avoided. Each node decides that alone, so the list of apps lacks it. */
@@ -68,7 +55,7 @@ export const httpsHosts = ({ hosts }: AppSummary): string[] =>
 export function appRows(
   apps: readonly AppSummary[],
   certificates: readonly CertificateStatus[],
-  allProblems: readonly Problem[],
+  allProblems: ApiResponse<'GET /v1/problems'>['items'],
   avoided: ReadonlyMap<string, number>,
 ): AppRow[] {
   const used = rowsOf(certificates, Date.now()).filter(({ certificate }) => certificate.usedBy.length > 0);
@@ -81,7 +68,7 @@ export function appRows(
     );
     const names = [...app.certificates, ...serving.map(({ certificate }) => certificate.name)];
     const [certificate] = names.flatMap((name) => byName.get(name) ?? []).sort((a, b) => a.rank - b.rank);
-    const problems = allProblems.filter((problem) => concerns(problem, app, names));
+    const problems = allProblems.filter((problem) => problem.apps?.includes(app.name));
     return { ...app, state: stateOf(app, problems, avoided), certificate, problems };
   });
   return problemsFirst(rows, ({ problems }) => problems.length > 0);
