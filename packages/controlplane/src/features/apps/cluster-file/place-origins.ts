@@ -9,6 +9,7 @@ import { CertificateChoice } from '../resources/certificate-choice.ts';
 import type { Origin } from '../resources/site.ts';
 import { keyOf } from '../state/rows.ts';
 import { withCertificatesOfApps } from './keep-certificates.ts';
+import { refuseUnlisted } from './unlisted-listener.ts';
 
 type Given = Partial<Listener>;
 
@@ -34,14 +35,15 @@ export function placeOrigins(
   ];
   for (const row of stored.filter(({ name }) => byListener.has(name))) {
     const isOwn = state.appClaims.has(keyOf('listener', row.name));
+    const origins = byListener.get(row.name) ?? [];
     let at = isOwn ? -1 : targetOf(row, config.listeners, listeners);
     if (at === -1) {
       const listener = isOwn ? ownSettings(row, listeners) : defaultSettings(row, takenNames());
       at = listeners.push(listener) - 1;
       if (isOwn) needed.push(...listenerReferences(row));
       else kept.push(`listeners.${listener.name}`);
+      if (!isOwn) refuseUnlisted(state, config, { row, origins, listener });
     }
-    const origins = byListener.get(row.name) ?? [];
     const listener = withRoutes(listeners[at] ?? {}, { row, origins, shaped: config.listeners[at] });
     const tls = row.tls && withCertificatesOfApps({ state, choice, config }, { row, origins, listener });
     listeners[at] = { ...listener, ...(tls && { tls }) };

@@ -50,11 +50,15 @@ export function orderOf({ acme }: App, host: string, sources: OrderSources): Ord
   const isDefault = acme?.directory === undefined && directory === DEFAULT_ACME_DIRECTORY;
   if (kept !== undefined && (acme?.directory ?? directoryOf(kept)) === directoryOf(kept)) {
     // Renewals may depend on what an order has inherited, such as a challenge, a CA bundle or an account.
-    const own = isInherited || (isDefault && !isLetsEncrypt(kept)) ? { ...shortSettings(kept), ...acme } : wanted;
+    const own = isInherited ? { ...shortSettings(kept), ...acme } : wanted;
     if (!hasSameSettings(own, wanted)) return keeping(host, own);
     if (directoryOf(kept) === directory) return { settings: wanted };
   }
-  const inUse = [...ofApp, ...ofCluster.filter(({ domains }) => !common || domains.includes(host))];
+  const inUse = [
+    ...ofApp,
+    ...(kept ? [kept] : []),
+    ...ofCluster.filter(({ domains }) => !common || domains.includes(host)),
+  ];
   const other = inUse.find((order) => isDefault && !isLetsEncrypt(order));
   if (other === undefined) return { settings: wanted };
   const lines = `${lineFor({ ...accountOf(other), ...acme })}, or for Let's Encrypt ${lineFor(wanted)}`;

@@ -21,6 +21,8 @@ type Scheme = 'http' | 'https';
 export interface Cluster extends CertificateContext, Pick<Document, 'listeners' | 'steering'> {
   /** Whether the host has a certificate that it keeps until its new one is issued. */
   readonly hasInterim?: (host: string, listener: string) => boolean;
+  /** True if the app's previous file has `address`, so that its current listener results from that line. */
+  readonly hadAddress?: boolean;
   /** Returns the name of the app that has the listener to itself, if any. */
   readonly ownerOfListener: (listener: string) => string | undefined;
 }
@@ -129,7 +131,9 @@ function sharedListener(app: App, scheme: Scheme, port: number, cluster: Cluster
   const { all: present, general, ofAddress } = listenersOn(port, app, cluster);
   // A listener that another app has on its own address leaves the port's other addresses free.
   const all = present.filter(({ name }) => (cluster.ownerOfListener(name) ?? app.app) === app.app);
-  const current = all.find(({ routes }) => app.hosts.some((host) => routes.some((route) => isForHost(route, host))));
+  // A site from a takeover or an upgrade can be on a listener that its file does not select.
+  const serves = ({ routes }: Listener) => app.hosts.some((host) => routes.some((route) => isForHost(route, host)));
+  const current = cluster.hadAddress === true ? undefined : all.find(serves);
   const found = app.address ? (ofAddress ?? general) : (current ?? general ?? (all.length === 1 ? all[0] : undefined));
   if (found === undefined && !app.address && all.length > 1) {
     const choices = all.flatMap(({ addresses = [] }) => addresses).join(', ');

@@ -11,6 +11,7 @@ import {
   routesWithKey,
 } from '../../configuration/state/index.ts';
 import { refuseConflicts } from '../planning/batch.ts';
+import { missingAddresses } from './addresses.ts';
 import { type Effect, effectsOf } from './effects.ts';
 import { effectsOfOffers, LOSES_HTTPS } from './offer-effects.ts';
 import type { Origin } from '../resources/site.ts';
@@ -41,14 +42,29 @@ export function judgeCommand(state: ReadonlyState, command: ConfigCommand, inten
   const planned = planConfigCommand(state, command);
   if (!planned.ok) return [];
   const named = keysOfRoute(state, command).flatMap((key) => state.appClaims.get(key) ?? []);
-  const isForAll = command.type === 'config.rollback';
-  return affectedBy(effectsOfCluster(state, planned.plan, new Set(named)), isForAll ? '*' : intention.changeApps);
+  // A rollback returns the apps too, so it needs no decision and no change of their files.
+  if (command.type === 'config.rollback') {
+    const { effects } = effectsOfOffers(state, planned.plan, new Set());
+    return affectedBy([...effectsOf(state, planned.plan, new Set()), ...effects], '*');
+  }
+  return affectedBy(effectsOfCluster(state, planned.plan, new Set(named)), intention.changeApps);
 }
 
-const effectsOfCluster = (state: ReadonlyState, plan: ConfigPlan, named: ReadonlySet<string>): Effect[] => [
-  ...effectsOf(state, plan, named),
-  ...effectsOfOffers(state, plan, named),
-];
+/** Throws if an app would keep a CA or a listener that its file does not select. No decision can replace that line. */
+function effectsOfCluster(
+  state: ReadonlyState,
+  plan: ConfigPlan,
+  named: ReadonlySet<string>,
+  targets: readonly Target[] = [],
+): Effect[] {
+  const { effects, unnamedCas } = effectsOfOffers(state, plan, named);
+  refuseConflicts(
+    [...unnamedCas, ...missingAddresses(state, plan, targets)],
+    'the files of apps would no longer determine how they are served',
+    'Add the lines in details to the files of the apps, and apply those first.',
+  );
+  return [...effectsOf(state, plan, named), ...effects];
+}
 
 /** The write of a route names an app if it has the name of one of the app's routes, or forwards to one of its pools. */
 function keysOfRoute(state: ReadonlyState, command: ConfigCommand): string[] {
@@ -69,7 +85,10 @@ export function effectsOfProposal(state: ReadonlyState, proposal: Proposal, rows
   const named = targets.filter((target, at) => isChanged(at) && (restores !== undefined || isSameSite(target)));
   const names = named.flatMap(({ app, previous }) => previous?.name ?? app.app);
   if (!planned.ok) return [];
-  const ofOthers = (document === undefined ? effectsOf : effectsOfCluster)(state, planned.plan, new Set(names));
+  const ofOthers =
+    document === undefined
+      ? effectsOf(state, planned.plan, new Set(names))
+      : effectsOfCluster(state, planned.plan, new Set(names), targets);
   return [...ofOthers, ...(restores === undefined ? downgrades(state, targets) : [])];
 }
 

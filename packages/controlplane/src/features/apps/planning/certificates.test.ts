@@ -56,6 +56,26 @@ describe('the CA', () => {
     expect(refusalOf(() => log.apply(shop('intranet')))).toContain('no CA is named for intranet.example.com');
   });
 
+  it("must be named by the app before a private one leaves the settings, and is never Let's Encrypt by itself", () => {
+    log.applyCluster({ settings: { acme: ACME } });
+    log.apply(shop());
+    const line = `add the line acme: {"directory":"${ACME.directory}"}`;
+    for (const settings of [{}, { acme: { email: 'ops@example.com' } }])
+      expect(refusalOf(() => log.applyCluster({ settings }, '*'))).toContain(line);
+    log.apply(shop('shop', { acme: ACME }));
+    log.applyCluster({});
+    log.settle();
+    expect(orderOf()).toMatchObject(ACME);
+  });
+
+  it("is not Let's Encrypt for a deleted app that returns after its private one has left the settings", () => {
+    log.applyCluster({ settings: { acme: ACME } });
+    log.apply(shop());
+    log.delete('shop');
+    log.applyCluster({});
+    expect(refusalOf(() => log.rollBack('shop'))).toContain('no CA is named for shop.example.com');
+  });
+
   it('must be named once a private one is in use, except by a rollback', () => {
     log.apply(shop());
     log.apply(shop('shop', { acme: ACME }));
@@ -166,6 +186,15 @@ describe('a valid certificate', () => {
     log.apply(shop('', { hosts: ['example.com', 'anna.example.com'] }));
     expect(presented()).toEqual(['example-com', 'all']);
   });
+});
+
+it('reports the HTTP listener that stays for an order after its last app, and closes it with the next cluster file', () => {
+  const file = { certificates: [{ name: 'mail', acme: { ...ACME, domains: ['mail.example.com'] } }] };
+  log.applyCluster(file);
+  log.apply(appOf('wiki'));
+  expect(warningsOf(log.delete('wiki'))).toContain("listener http has no apps left, but stays as the cluster's");
+  log.applyCluster(file);
+  expect(namesIn(log, 'listeners')).toEqual([]);
 });
 
 it('replaces an upload that the file no longer names, and keeps it stored for a rollback', () => {

@@ -132,9 +132,9 @@ export function findLeftovers(
     ]);
   }
   for (const row of idle.filter(({ name, protocol }) => protocol === 'http' && /^http(-\d+)?$/.test(name))) {
-    // A team could not open another port than the default one again.
-    if (isOfTeam && row.port !== DEFAULT_PORTS.http) continue;
-    if (!validatesOrders(after, row, gone)) gone.add(keyOf('listener', row.name));
+    const reason = reasonToStay(after, row, gone, isOfTeam === true);
+    if (reason === null) gone.add(keyOf('listener', row.name));
+    else warnings.push(idleWarning(row, reason));
   }
   const keys = { gone, owned, candidates: new Set(candidates.keys()) };
   const { assignments, deleted } = dropUnassigned({ before: state, after, uses }, delta.assignments, keys);
@@ -151,6 +151,17 @@ export function findLeftovers(
     interim,
     warnings,
   };
+}
+
+const idleWarning = ({ name }: StoredListener, reason: string): ErrorDetail => ({
+  path: '',
+  message: `listener ${name} has no apps left, but stays as the cluster's, because ${reason}; a cluster file that lacks it closes it`,
+});
+
+/** Returns null if the idle HTTP listener can be closed. */
+function reasonToStay(state: ReadonlyState, row: StoredListener, gone: ReadonlySet<string>, isOfTeam: boolean) {
+  if (isOfTeam && row.port !== DEFAULT_PORTS.http) return `a team could not open port ${row.port} again`;
+  return validatesOrders(state, row, gone) ? 'a CA may validate orders through it' : null;
 }
 
 /** A CA validates orders on port 80, even if that has no routes. The only HTTP listener may be where port 80 is forwarded to. */

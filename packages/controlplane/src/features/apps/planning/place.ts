@@ -97,6 +97,7 @@ export function placeApp(batch: Batch, wish: Wish, previous: AppRow | undefined)
       choosePlacement(app, {
         ...{ listeners, certificates, ownerOfListener, steering: activeSteering(state), nowMs: Date.now() },
         ...{ settings: readSettings(state), held },
+        hadAddress: previous !== undefined && Boolean(appOf(currentVersion(previous)).address),
         hasInterim: (host, listener) => interimOf(batch, previous, listener, host) !== undefined,
         ...certificateRules(batch, wish, previous, certificates),
       }),
@@ -133,6 +134,7 @@ function withRemedy({ prefix }: Wish, place: () => Placement): Placement {
     throw new FlotillaError(code, 'the app does not fit into this cluster; nothing was changed', {
       details,
       hint: 'Correct what is listed in details.',
+      cause: error,
     });
   }
 }
