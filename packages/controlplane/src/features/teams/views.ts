@@ -13,7 +13,7 @@ import {
   type Usage,
 } from '@flotilla/shared';
 import { servesHttp, siteOf } from '@flotilla/shared/apps';
-import { type Holdings, subjectKindOf } from '../apps/index.ts';
+import { type Holdings, type ItemKind, subjectKindOf } from '../apps/index.ts';
 import { compiledRoute } from '../configuration/state/index.ts';
 import { isOwnGuard } from './checks.ts';
 import type { Call } from './call.ts';
