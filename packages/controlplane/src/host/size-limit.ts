@@ -2,7 +2,7 @@
  * Keeps the configuration small enough for the memory of the smallest member. Only the node that proposes a write checks
  * this, so a stored configuration always loads. Rollbacks, and writes that only replace values, are accepted above the limit.
  */
-import { type ErrorDetail, FlotillaError } from '@flotilla/shared';
+import { type ErrorDetail, FlotillaError, type StoredListener } from '@flotilla/shared';
 import { readMemory } from '@flotilla/shared/runtime';
 import { ITEM_BYTES, largestField, sizeLimitBytes, sizeOf } from '@flotilla/shared/schema';
 import { callHooks, type ReadonlyState } from '../state-machine/index.ts';
@@ -35,15 +35,26 @@ export const bodyMaxBytesOf = (state: ReadonlyState): number =>
 
 const rowSizes = new WeakMap<object, number>();
 
+const sizeOfRow = (row: object): number => rowSizes.getOrInsertComputed(row, sizeOf);
+
 function sizeOfRows(table: { entries(): Iterable<readonly [string, object]> }, itemBytes = 0): number {
   let bytes = 0;
-  for (const [, row] of table.entries()) bytes += itemBytes + rowSizes.getOrInsertComputed(row, () => sizeOf(row));
+  for (const [, row] of table.entries()) bytes += itemBytes + sizeOfRow(row);
+  return bytes;
+}
+
+/** A change of one route makes a new row for its listener, but the other routes in it need not be measured again. */
+function measureListener({ routes, ...settings }: StoredListener): number {
+  let bytes = sizeOf(settings);
+  for (const route of routes) bytes += ITEM_BYTES.routes + sizeOfRow(route);
   return bytes;
 }
 
 /** Includes what providers have added, and the versions of apps. */
 export function sizeOfState(state: ReadonlyState): number {
-  let bytes = sizeOfRows(state.listeners) + sizeOfRows(state.certificates) + sizeOfRows(state.secrets);
+  let bytes = sizeOfRows(state.certificates) + sizeOfRows(state.secrets);
+  for (const [, row] of state.listeners.entries())
+    bytes += rowSizes.getOrInsertComputed(row, () => measureListener(row));
   bytes += sizeOfRows(state.steering) + sizeOfRows(state.providedRoutes, ITEM_BYTES.routes);
   bytes += sizeOfRows(state.pools, ITEM_BYTES.pools) + sizeOfRows(state.backends);
   // A listed backend is counted as an entry of its pool's row.
