@@ -16,6 +16,8 @@ import { measureCost, printCosts } from './test-costs.mjs';
 
 const STEP_LIMIT_MS = 70 * 60_000;
 const RELEASE_STEP_LIMIT_MS = 180 * 60_000;
+/** Linux lets ordinary users change the niceness of an autogroup only this often. */
+const AUTOGROUP_CHANGE_EVERY_MS = 100;
 const EXIT_USAGE = 64;
 const EXIT_INTERRUPTED = 130;
 
@@ -109,12 +111,13 @@ const secondsSince = (startMs) => `${((Date.now() - startMs) / 1000).toFixed(1)}
  * A detached child begins a session, and with autogroups (sched(7)), niceness counts only within a session. Without
  * this, `nice npm test` would take as much CPU time from other programs as `npm test`.
  */
-function passOnNiceness({ pid }) {
+function passOnNiceness(pid) {
   if (getPriority() === 0) return;
   try {
     writeFileSync(`/proc/${pid}/autogroup`, String(getPriority()));
-  } catch {
-    // The kernel has no autogroups, or it limits how often an ordinary user changes them.
+  } catch (error) {
+    // Other errors mean that the kernel has no autogroups, or that the child has exited.
+    if (error.code === 'EAGAIN') setTimeout(passOnNiceness, AUTOGROUP_CHANGE_EVERY_MS, pid).unref();
   }
 }
 
@@ -124,7 +127,7 @@ function passOnNiceness({ pid }) {
 function execute([program, ...args], moreEnvironment = {}) {
   const env = { ...environment, ...moreEnvironment };
   const child = spawn(program, args, { cwd: root, env, detached: true, stdio: ['ignore', 'inherit', 'inherit'] });
-  passOnNiceness(child);
+  passOnNiceness(child.pid);
   const signalGroup = (signal) => {
     try {
       process.kill(-Number(child.pid), signal);
@@ -183,10 +186,18 @@ async function runTiers(name, tiers, moreEnvironment) {
   const file = join(resultsDirectory, `${name}.json`);
   mkdirSync(resultsDirectory, { recursive: true });
   rmSync(file, { force: true });
-  const prefix = tiers.some(({ needsNetwork }) => needsNetwork) ? [] : loopbackOnly();
+  const needsNetwork = tiers.some((tier) => tier.needsNetwork);
+  const prefix = needsNetwork ? [] : loopbackOnly();
+  // Without a network, these authorities are useless, but each Node.js process would parse them when it starts.
+  const trust = needsNetwork ? {} : { NODE_EXTRA_CA_CERTS: undefined };
   const selection = tiers.map((tier) => `--project=${tier.projects ?? tier.name}`);
   const command = [...prefix, nodeBinary, bin('vitest/vitest.mjs'), 'run', ...selection, ...vitestArguments];
-  const error = await execute(command, { ...tiers[0].environment, ...moreEnvironment, FLOTILLA_TEST_REPORT: file });
+  const error = await execute(command, {
+    ...trust,
+    ...tiers[0].environment,
+    ...moreEnvironment,
+    FLOTILLA_TEST_REPORT: file,
+  });
   let report;
   try {
     report = JSON.parse(readFileSync(file, 'utf8'));

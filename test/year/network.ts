@@ -38,7 +38,8 @@ export async function enterNetwork(): Promise<void> {
   const own = mkdtempSync(join(tmpdir(), 'flotilla-year-'));
   // The shell is the first process of the namespace, so it collects the orphans.
   const command = ['sh', '-c', '"$@"; exit $?', 'sh', process.execPath, ...process.argv.slice(1)];
-  const env = { ...process.env, [INSIDE]: own, TMPDIR: own };
+  // The authorities of this machine are useless in that network, but each command would parse them when it starts.
+  const env = { ...process.env, [INSIDE]: own, TMPDIR: own, NODE_EXTRA_CA_CERTS: undefined };
   const child = spawn('unshare', [...flags, ...command], { stdio: 'inherit', env });
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => child.kill('SIGKILL'));
   const [status] = (await once(child, 'close')) as [number | null];
