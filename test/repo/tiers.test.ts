@@ -52,7 +52,7 @@ test('`npm test` keeps the real cluster, however expensive it is', () => {
 
 test('`.ci/run --all` runs every tier', () => {
   const script = readFileSync(new URL('../../.ci/run', import.meta.url), 'utf8');
-  const lists = script.matchAll(/^(?:more_)?steps=(\S+)$|--only (?:static,)?([a-z]+)\b/gm);
+  const lists = script.matchAll(/^(?:more_)?steps=(\S+)$|--only (?!static)([a-z]+)\b/gm);
   const run = [...lists].flatMap((match) => (match[1] ?? match[2] ?? '').split(','));
   const tiers = new Set(testFiles.flatMap(projectsOf).map((name) => name.replace(/-.*/, '')));
   expect(run.toSorted()).toEqual([...tiers].toSorted());
