@@ -15,7 +15,5 @@ export * from './hosts.ts';
 export * from './orders.ts';
 export * from './pool-defaults.ts';
 export * from './probes.ts';
-export * from './rules.ts';
 export * from './schema.ts';
 export * from './site-view.ts';
-export * from './size.ts';
