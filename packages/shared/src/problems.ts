@@ -147,3 +147,15 @@ export function groupProblems<T extends Pick<Problem, 'id' | 'causeId'>>(problem
 
 /** True for the problems that follow from the requests of a site. */
 export const isAboutTraffic = (code: string): boolean => code === 'site-failing' || code === 'clients-giving-up';
+
+/** The problems that keep an app from working even if its backends pass their checks, the most specific first. */
+const APP_FAILURES: readonly (readonly [ProblemCode, string])[] = [
+  ['host-without-route', 'route missing'],
+  ['site-failing', 'clients fail'],
+  ['probe-failing', 'probe fails'],
+];
+
+/** Takes the problems of one app, muted ones too. Returns the words for its state if it fails, and otherwise null. */
+export function appFailure(problems: readonly { readonly code: string }[]): string | null {
+  return APP_FAILURES.find(([code]) => problems.some((problem) => problem.code === code))?.[1] ?? null;
+}

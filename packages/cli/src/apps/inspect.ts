@@ -1,23 +1,37 @@
 /** The commands that read apps: `apps` and `get app`. */
 import type { Command } from 'commander';
-import type { AppSummary, Deployment } from '@flotilla/shared';
+import { appFailure, type AppSummary, type Deployment } from '@flotilla/shared';
 import { LOCAL_READ, type Query } from '../client/index.ts';
 import { apiCommand, type ApiContext, readWithLocalFallback } from '../command-base/index.ts';
-import { type Column, remark, renderList, renderValue, show } from '../output/index.ts';
+import {
+  type Column,
+  findProblems,
+  type FoundProblems,
+  remark,
+  renderList,
+  renderValue,
+  show,
+} from '../output/index.ts';
 import { appAmong, existingApp, parseHost } from './find.ts';
 import { APP_NAME, appArgument } from './options.ts';
 
-const COLUMNS: readonly Column<AppSummary>[] = [
+const columnsFor = (problems: FoundProblems): Column<AppSummary>[] => [
   { title: 'app', get: ({ name }) => name },
   { title: 'hosts', get: ({ hosts }) => hosts.map(({ host }) => host).join(', ') },
   { title: 'backends', get: ({ backends: { up, total } }) => (total === 0 ? null : `${up} of ${total} up`) },
-  { title: 'state', get: stateOf, isOptional: true },
+  { title: 'state', get: (app) => stateOf(app, problems), isOptional: true },
   { title: 'revision', get: ({ revision }) => revision },
   { title: 'author', get: ({ author }) => author || 'anonymous' },
 ];
 
-function stateOf({ isInMaintenance, isEdited, deployment }: AppSummary): string | null {
-  const states = [deployment && deploymentText(deployment), isInMaintenance && 'maintenance', isEdited && 'edited'];
+function stateOf({ name, isInMaintenance, isEdited, deployment }: AppSummary, { list }: FoundProblems): string | null {
+  const failure = appFailure(list?.items.filter(({ apps }) => apps?.includes(name)) ?? []);
+  const states = [
+    failure,
+    deployment && deploymentText(deployment),
+    isInMaintenance && 'maintenance',
+    isEdited && 'edited',
+  ];
   return states.filter(Boolean).join(', ') || null;
 }
 
@@ -51,14 +65,18 @@ export async function listApps({ client, format }: ApiContext, isLocal: boolean,
   const reading = readWithLocalFallback((call) => client.call('GET /v1/apps', call), {}, isLocal);
   const list = await reading;
   const items = target === undefined ? list.items : [existingApp(list.items, target)];
-  show(renderList(format, { value: { ...list, items }, rows: items, columns: COLUMNS }));
+  const problems = await findProblems(client);
+  show(renderList(format, { value: { ...list, items }, rows: items, columns: columnsFor(problems) }));
 }
 
 /** Returns the rows that `status` shows for an app. */
-export function appFields(app: AppSummary): [string, unknown][] {
+export function appFields(app: AppSummary, problems: FoundProblems): [string, unknown][] {
   const urls = app.hosts.map(({ host, url }) => url ?? host);
   return [
-    ...COLUMNS.map(({ title, get }): [string, unknown] => [title, title === 'hosts' ? urls.join(', ') : get(app)]),
+    ...columnsFor(problems).map(({ title, get }): [string, unknown] => [
+      title,
+      title === 'hosts' ? urls.join(', ') : get(app),
+    ]),
     ['certificates', app.certificates.join(', ') || null],
   ];
 }

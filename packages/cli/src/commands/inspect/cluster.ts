@@ -191,7 +191,7 @@ async function showAppStatus(context: ApiContext, target: string): Promise<void>
   const { items: health } = await client.get('GET /v1/health', { query: { ...LOCAL_READ, app: app.name } });
   const found = await findProblems(client, app.name);
   await showAddresses(context);
-  show(renderRecord(format, { ...app, health, ...(found.list && { problems: found.list }) }, appFields(app)));
+  show(renderRecord(format, { ...app, health, ...(found.list && { problems: found.list }) }, appFields(app, found)));
   if (format !== 'table') return;
   if (found.list?.items.length) show('');
   showProblems(found, { warnings: [] });

@@ -21,6 +21,7 @@ function serveNode(problems: object | null, warnings: string[] = []): Promise<st
     health: [{ pool: 'old', backend: 'b1', verdict: 'up', weight: 0 }],
     pools: [{ name: 'old' }],
     listeners: [{}],
+    apps: ['blog', 'shop'].map((name) => ({ name, hosts: [], backends: { up: 2, total: 2 }, revision: 1 })),
   };
   return serve(({ url = '' }, response) => {
     const name = /^\/v1\/(\w+)/.exec(url)?.[1] ?? '';
@@ -84,6 +85,13 @@ it.each([
   const { code, stdout } = await run(await serveNode(list([problem('critical')]), ['pool api is down']), name);
   expect(stdout).toMatch(/critical: Pool api is down\.\s+Its requests get 503\.[^]*flotilla health/);
   expect([code, stdout.match(/pool \w+ is/gi)?.length]).toEqual([exitCode, 1]);
+});
+
+it('shows in the list of apps which of them fails although its backends are up', async () => {
+  const failing = { ...problem('critical'), code: 'site-failing', apps: ['shop'] };
+  const { stdout } = await run(await serveNode(list([failing])), 'apps');
+  expect(stdout).toMatch(/^shop .*2 of 2 up +clients fail /m);
+  expect(stdout).not.toMatch(/^blog .*fail/m);
 });
 
 it.each(['status', 'doctor'])('claims no health in %s if the node has no list of problems', async (name) => {

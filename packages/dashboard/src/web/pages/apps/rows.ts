@@ -1,6 +1,6 @@
 /** Joins each app with its certificates and its problems. */
 import type { ApiResponse, AppSummary, BackendHealth, CertificateStatus, ClusterCondition } from '@flotilla/shared/api';
-import type { Problem } from '@flotilla/shared/problems';
+import { appFailure, type Problem } from '@flotilla/shared/problems';
 import { backendKey, backendState, type State } from '../../cluster/health.ts';
 import { figure } from '../../ui/format.ts';
 import { problemsFirst } from '../backends/rows.ts';
@@ -38,12 +38,10 @@ function stateOf(app: AppSummary, problems: readonly Problem[], avoided: Readonl
     0,
     routedPools.reduce((left, pool) => left - (avoided.get(pool) ?? 0), app.backends.up),
   );
-  const isUnrouted = ({ code }: Problem): boolean => code === 'host-without-route';
-  if (problems.some(isUnrouted) || app.hosts.some(({ url }) => url === null))
-    return { tone: 'bad', word: 'route missing' };
+  if (app.hosts.some(({ url }) => url === null)) return { tone: 'bad', word: 'route missing' };
   if (isInMaintenance) return { tone: 'quiet', word: 'maintenance' };
-  // Backends can pass their checks while requests fail.
-  if (problems.some(({ code }) => code === 'site-failing')) return { tone: 'bad', word: 'clients fail' };
+  const failure = appFailure(problems);
+  if (failure !== null) return { tone: 'bad', word: failure };
   if (total === 0) return { tone: routedPools.length === 0 ? 'quiet' : 'bad', word: 'no backends' };
   return { tone: up === 0 ? 'bad' : up < total ? 'warn' : 'good', word: `${figure(up)} of ${figure(total)} up` };
 }
