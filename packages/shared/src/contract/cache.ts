@@ -1,6 +1,4 @@
 /** What the proxy threads know about the purges of the cache, and what they count about its use. */
-import { hash } from 'node:crypto';
-import { targetText } from '../http/index.ts';
 
 /**
  * Removes or expires the responses that match all of its fields, and whose request began before the node had applied the
@@ -13,26 +11,13 @@ export interface CachePurge {
   readonly host?: string;
   /** Compared with the path in the same way as the `pathPrefix` of a route, except that it may end within a segment. */
   readonly pathPrefix?: string;
-  /** If present, `pathPrefix` is the whole path, and the {@link queryDigest} of the query must be one of these. */
+  /** If present, `pathPrefix` is the whole path, and the `queryDigest` of the query must be one of these. */
   readonly queryDigests?: readonly string[];
   readonly pool?: string;
   /** Spares responses with `immutable`, which pages of the previous release still need. */
   readonly keepsImmutable?: true;
   /** If present, the responses are not removed, but expire at this log time. */
   readonly expiredAt?: number;
-}
-
-export const QUERY_DIGEST_CHARS = 8;
-
-/**
- * Stands for a query in the log, because a query may contain a token or an address. Escapes make no difference. The digest is
- * short, since a collision only removes another page with the same path.
- */
-export function queryDigest(query: string): string {
-  const decoded = targetText(query)
-    .replaceAll('+', ' ')
-    .replace(/%([0-9a-f]{2})/gi, (_, code: string) => String.fromCharCode(Number.parseInt(code, 16)));
-  return hash('sha256', decoded, 'hex').slice(0, QUERY_DIGEST_CHARS);
 }
 
 /** Whether a cookie or a parameter, written as `name=value`, has one of the names. A name that ends with `*` is a prefix. */

@@ -11,6 +11,7 @@ export * from './memory-pressure.ts';
 export type * from './ports.ts';
 export * from './probe-connection.ts';
 export * from './releases.ts';
+export * from './query-digest.ts';
 export * from './route.ts';
 export * from './routing-update.ts';
 export * from './snapshot.ts';
