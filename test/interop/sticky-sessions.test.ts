@@ -113,21 +113,24 @@ async function logIn(port: number): Promise<() => Promise<string[]>> {
 
 const loggedOutCount = (texts: readonly string[]): number => texts.filter((text) => !(Number(text) > 1)).length;
 
-describe.skipIf(!has('haproxy')).for([
-  ['PHP', phpCommand, has('php')],
-  ['Express', expressCommand, hasNodeFrameworks()],
-] as const)('the sessions of %s', ([name, command, isInstalled]) => {
-  // Node.js can take longer to start on a busy machine than either balancer waits.
-  it.runIf(isInstalled && name === 'PHP')('survive the restart of a server, as with HAProxy', async () => {
-    const { servers, flotilla, haproxy, untilVerdicts } = await startSite(command);
+// Node.js can take longer to start on a busy machine than either balancer waits.
+it.runIf(has('haproxy') && has('php'))(
+  'keeps the sessions of PHP through the restart of a server, as with HAProxy',
+  async () => {
+    const { servers, flotilla, haproxy, untilVerdicts } = await startSite(phpCommand);
     const visits = [await logIn(flotilla.plain), await logIn(haproxy.plain)];
     await servers[0].stop();
     const results = Promise.all(visits.map((visit) => visit()));
     await untilVerdicts('down up up');
     await servers[0].start();
     expect((await results).map(loggedOutCount)).toEqual([0, 0]);
-  });
+  },
+);
 
+describe.skipIf(!has('haproxy')).for([
+  ['PHP', phpCommand, has('php')],
+  ['Express', expressCommand, hasNodeFrameworks()],
+] as const)('the sessions of %s', ([, command, isInstalled]) => {
   it.runIf(isInstalled)('survive an outage from which the servers return one by one', async () => {
     const { servers, flotilla, untilVerdicts } = await startSite(command);
     const visit = await logIn(flotilla.plain);
@@ -136,6 +139,8 @@ describe.skipIf(!has('haproxy')).for([
     expect(new Set(await visit())).toEqual(new Set(['back soon']));
     await servers[0].start();
     await untilVerdicts('up down up');
+    const visitAsNew = async () => (await fetch(`http://127.0.0.1:${flotilla.plain}/`)).text();
+    await waitFor('a new visitor to be served', async () => (await visitAsNew()) === '1');
     expect(new Set(await visit())).toEqual(new Set(['2', 'back soon']));
     await servers[1].start();
     await untilVerdicts('up up up');

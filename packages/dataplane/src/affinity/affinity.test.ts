@@ -35,9 +35,11 @@ class Fixture {
   }
 
   set(id: string, change: Partial<BackendSpec>): void {
-    const { weight, state, verdict, upSinceMs } = { ...this.backend(id).spec, ...change };
+    const { weight, state, verdict, upSinceMs, lastDown } = { ...this.backend(id).spec, ...change };
     const head = { index: ++this.#index, revision: 1, logTimeMs: this.logNowMs };
-    this.table = applyDelta(this.table, head, [{ pool: 'app', id, weight, state, verdict, upSinceMs }]);
+    this.table = applyDelta(this.table, head, [
+      { pool: 'app', id, weight, state, verdict, upSinceMs, ...(lastDown && { lastDown }) },
+    ]);
   }
 
   choose(
@@ -267,6 +269,15 @@ test('cookie-learn keeps the pin if another backend only repeats the cookie of t
   fixture.affinity.learn(pool, fixture.backend('b2'), ['SID=a']);
   fixture.affinity.learn(pool, fixture.backend('b3'), ['SID=a'], { sent: 'SID=a' });
   expect(fixture.choose({ cookie: 'SID=a' }).id).toBe('b2');
+});
+
+test('sends a session to its backend as soon as that is up again, although it has just refused a connection', () => {
+  const fixture = new Fixture({});
+  const { id, setCookie } = fixture.choose();
+  fixture.set(id!, { verdict: 'down', lastDown: { sinceMs: fixture.logNowMs, mayBeRestarting: true } });
+  fixture.backend(id!).runtime.suspectUntilMs = Infinity;
+  fixture.set(id!, { verdict: 'up' });
+  expect(fixture.choose({ cookie: cookieFrom(setCookie) }).id).toBe(id);
 });
 
 test('the pin table evicts the oldest pin when it is full', () => {
