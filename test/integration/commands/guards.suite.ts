@@ -14,9 +14,8 @@ import { flotilla, FlotillaProcess } from '../../harness/process.ts';
 import { freshCluster } from './cluster.ts';
 
 /** Each test has its own route, so that its errors are not in the baseline of another. */
-const NAMES = 'harm avoided removed harmless idle confirm default shift stopped lost failover outage metrics'.split(
-  ' ',
-);
+const NAMES =
+  'harm empty avoided removed harmless idle confirm default shift stopped lost failover outage metrics'.split(' ');
 const BROKEN = { pool: null, respond: { status: 500 } };
 const PAUSE_MS = 40;
 
@@ -120,6 +119,20 @@ it('undoes a harmful change on all nodes, records why, and accepts the corrected
   expect(readFileSync(file, 'utf8')).toBe(saved);
   writeFileSync(file, saved.replace('status: 500', 'status: 204'));
   await expectRun(apply(), 0, /^revision \d+$/m);
+});
+
+it('undoes a change to a pool that lacks all pages, from the responses of all nodes', async () => {
+  const server = createHttpServer((_, response) => response.writeHead(404).end());
+  onTestFinished(() => server.close().closeAllConnections());
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const backends = [{ id: 'empty', address: `127.0.0.1:${(server.address() as AddressInfo).port}` }];
+  await cluster.nodes[0]!.call('PUT', '/v1/pools/empty', { body: { health: { protocol: 'none' }, backends } });
+  await startTraffic('empty');
+  await saveRoute('empty', { pool: 'empty' });
+  await expectRun(apply('--guard', '1m'), 1, /undone .*\(4xx\)\n.*GET: \d+ of \d+ requests were missing/);
+  await untilServed('empty', 'b1');
+  const { nodes } = await read('/v1/pools/empty/outcomes?after=start');
+  expect(nodes.map(({ responses }: { responses: unknown[] }) => responses.length > 0)).toEqual([true, true, true]);
 });
 
 it('shows that a new backend is avoided, and undoes its addition although clients see no errors', async () => {

@@ -149,13 +149,12 @@ function countsIn(group: string, result: BadResult): boolean {
 }
 
 function evaluate(suspect: Suspect): Worse | null {
-  const { group, result, after, affinity, max4xxRatio, nowMs } = suspect;
+  const { group, result, after, max4xxRatio, nowMs } = suspect;
   const previous = suspect.before.groups.get(group) ?? noResponses();
   const before = shareOf(previous, result);
   const isUnknown = group === ALL && result === 'error' && before.total < EVIDENCE_MIN_COUNT;
-  const floor = { ...FLOORS, missing: max4xxRatio ?? FLOORS.missing, error: suspect.errorFloor ?? FLOORS.error }[
-    result
-  ];
+  const ownFloor = result === 'missing' ? max4xxRatio : result === 'error' ? suspect.errorFloor : undefined;
+  const floor = ownFloor ?? FLOORS[result];
   const limit = isUnknown ? errorLimitOf(before, floor) : Math.max(floor, ratioOf(withNoise(before)));
 
   const points = pointsOf(suspect);

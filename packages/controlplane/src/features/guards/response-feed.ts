@@ -24,7 +24,7 @@ export class ResponseFeed {
     return slices.flat();
   }
 
-  async #readNode(id: string, routes: readonly string[]): Promise<ResponseSlice[]> {
+  async #readNode(id: string, routes: readonly string[]): Promise<readonly ResponseSlice[]> {
     const { api, features, log } = this.#node;
     const after = this.#positions.get(id) ?? '';
     const path = `/v1/traffic/responses?${new URLSearchParams({ routes: routes.join(), after }).toString()}`;

@@ -12,7 +12,7 @@ import type { InProcessProxy } from '../../testing/in-process-proxy.ts';
 /** The backend takes the status and the location of its response from the request. */
 const startEcho = () =>
   startApp(({ headers }, response) => {
-    const location = headers['x-location'] ?? '/login';
+    const location = String(headers['x-location'] ?? '/login');
     response.writeHead(Number(headers['x-status'] ?? 200), { 'content-type': 'text/html', location }).end();
   });
 
