@@ -19,7 +19,7 @@ export const DIFFERENCES: readonly Difference[] = [
   {
     page: 'docs/sticky-sessions.md',
     step: "grep -i '^set-cookie'",
-    instead: { output: 'Set-Cookie: FLOTILLA=…; Path=/; Max-Age=3600; HttpOnly\nSet-Cookie: FLOTILLA_cart=…' },
+    instead: { output: 'Set-Cookie: FLOTILLA=value; Path=/; Max-Age=3600; HttpOnly\nSet-Cookie: FLOTILLA_cart=…' },
     because: 'Browsers withheld the cookie from the POST of a single sign-on, and a second pool overwrote it.',
   },
 ];
