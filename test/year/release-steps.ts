@@ -8,6 +8,8 @@ import { Broken, type Site, succeeded } from './site.ts';
 
 /** A rollout that has harmed this many requests before its last step has had the evidence to stop. */
 const HARMED_MIN_COUNT = 4;
+/** Fewer than these may be chance, or come from one client, so the result may call the release unproven instead. */
+const DOUBTED_MAX_COUNT = 10;
 /** A name may keep an address that it has dropped for this long: `removeAfterMs` for subsets, and the lookups around it. */
 const DISCOVERY_MS = 30_000 + 3_000 * DNS_TTL_SECONDS;
 const DRAIN_MS = 15_000;
@@ -69,8 +71,9 @@ export async function deploy(site: Site): Promise<void> {
 
 /** Returns whether the command has reported a success. */
 export async function deployBroken(site: Site, [flaw = '']: readonly string[]): Promise<boolean> {
-  const { code, harmedCount } = await runDeploy(site, nextRelease(site), flaw);
-  if (code === 0 && harmedCount >= HARMED_MIN_COUNT)
+  const { code, text, harmedCount } = await runDeploy(site, nextRelease(site), flaw);
+  const isDoubted = /^unproven: .* \d+ of \d+ requests/m.test(text);
+  if (code === 0 && harmedCount >= (isDoubted ? DOUBTED_MAX_COUNT : HARMED_MIN_COUNT))
     throw new Broken(
       'truthful',
       `deploy exits with 0, although the release had harmed ${harmedCount} requests before the last old server went`,

@@ -10,7 +10,7 @@ const PICKED_FACTOR = 20;
 const LATEST_EXPECTED_COUNT = 8;
 const LATEST_RATIO = 1 / 3;
 
-export type Counted = keyof ResponseCounts;
+type Counted = keyof ResponseCounts;
 
 export interface Sample extends Share {
   readonly atMs: number;

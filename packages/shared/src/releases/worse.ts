@@ -99,7 +99,7 @@ interface Suspect extends Releases, Circumstances {
 }
 
 const isFailure = (result: BadResult): boolean => result === 'error' || result === 'hang';
-export const is4xx = (result: BadResult): boolean => ['denied', 'refused', 'missing', 'borrowed'].includes(result);
+const is4xx = (result: BadResult): boolean => ['denied', 'refused', 'missing', 'borrowed'].includes(result);
 const shareOf = (counts: Readonly<ResponseCounts>, result: BadResult): Share => ({
   bad: counts[result],
   total: counts.total,

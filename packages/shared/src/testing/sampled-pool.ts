@@ -6,7 +6,7 @@ import type { ResponseRow } from '../responses/index.ts';
 export const TICK_MS = 500;
 
 /** What one backend does in one tick. */
-export interface Activity {
+interface Activity {
   readonly rows?: readonly ResponseRow[];
   /** By outcome, as a node reports TCP connections. */
   readonly outcomes?: Readonly<Record<string, number>>;
