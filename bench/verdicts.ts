@@ -97,7 +97,7 @@ const document = {
   listeners: [{ name: 'web', port: WEB_PORT, protocol: 'http', trustedProxies: ['127.0.0.0/8'], routes }],
   pools: planned.map(({ name, site, servers }) => ({
     name,
-    health: { path: '/ready', intervalMs: 5_000, timeoutMs: 5_000 },
+    health: { path: '/ready', intervalMs: 5_000, timeoutMs: 5_000, unhealthyAfter: 10 },
     backends: servers.map(({ backend }) => backend),
     ...(site.hasAffinity && { affinity: { type: 'cookie', name: 'pin' } }),
   })),
