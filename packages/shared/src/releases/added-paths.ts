@@ -5,7 +5,7 @@
  * A deployment records what its previous release served, as the number of requests and a 16-bit hash of each frequent path.
  * Such hashes reveal no path, so they may enter the replicated log.
  */
-import { hash32 } from '../balancing/hash.ts';
+import { hash32 } from '../balancing/index.ts';
 import { parseGroup } from '../responses/index.ts';
 import { ALL, type Baseline } from './baseline.ts';
 

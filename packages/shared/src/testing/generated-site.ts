@@ -2,7 +2,7 @@
  * An invented shop with its visitors, and a release that is sound or broken. The test of the rule for releases plays it in
  * virtual time, and `bench/verdicts.ts` on real nodes.
  */
-import { hash32 } from '../balancing/hash.ts';
+import { hash32 } from '../balancing/index.ts';
 
 export const SOUND_RELEASES = [
   'nothing changes',
