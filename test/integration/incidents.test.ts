@@ -214,7 +214,8 @@ function startClients(cluster: Cluster, ca: string): void {
     if (turn % 5 === 0) for (const name of ['quiet', 'scanned']) get(name, '/page', '127.0.1.1');
     for (const name of ['alone', 'quiet', 'streams']) get(name, '/%00', BOT);
     get('office', `/wiki/${String.fromCodePoint(97 + (turn % 26))}`, '127.0.1.1');
-    if (turn % cluster.nodes.length === 0) get('cached', '/stored', visitor);
+    // The page is served only once, and would not be stored if its client gave up.
+    if (turn % cluster.nodes.length === 0) get('cached', '/stored', visitor, 0);
     get('limited', '/page', BOT);
     get('unknown', '/page', visitor);
     get('polls', turn % 8 === 0 ? '/poll' : '/page', visitor);
