@@ -45,6 +45,9 @@ const POD_FOLDER = 'test/pods/**/*.test.ts';
 
 /** Tests that would belong to `integration`, but take too long for a plain `.ci/run`. */
 const SLOW_FILES = [
+  // The manual and the nodes of the previous release. The upgrade itself and the data of all releases are in `integration`.
+  'test/manual/previous-manual.test.ts',
+  'test/integration/upgrade-steering.test.ts',
   // Pacemaker
   'test/integration/pacemaker.test.ts',
   // External stores
