@@ -1,3 +1,4 @@
+/** Tests when a deployment gives up on a server that keeps failing its check. */
 import { expect, it } from 'vitest';
 import { StartLimit, type Symptom } from './start-limit.ts';
 
