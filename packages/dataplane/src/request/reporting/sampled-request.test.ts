@@ -28,7 +28,7 @@ it('counts each response in its class and its narrowest group', async () => {
     ['/shop/orders/17?token=secret', {}, 'GET /shop/orders/* success'],
     ['/', status(304), 'GET / success'],
     ['/account', status(302, { cookie: 'FLOTILLA=b1; id=1' }), 'GET /account with login redirect'],
-    ['/account', status(308, { cookie: 'FLOTILLA=b1' }), 'GET /account moved'],
+    ['/account', status(308, { cookie: 'FLOTILLA=b1; FLOTILLA_shop=b1' }), 'GET /account moved'],
     ['/docs', status(301, { 'x-location': '/docs/' }), 'GET /docs success'],
     ['/docs', status(301, { 'x-location': '/docs' }), 'GET /docs moved'],
     ['/api', status(403, { authorization: 'Bearer a' }), 'GET /api with login denied'],

@@ -25,7 +25,8 @@ import { isResponseDue, wantsEvents } from './route-counts.ts';
 type Subject = Pick<CountedResponse, 'route' | 'pool' | 'group' | 'client' | 'weight'>;
 type HiddenBy = CountedResponse['hiddenBy'];
 
-const DEFAULT_AFFINITY_COOKIE = 'FLOTILLA';
+/** The names of the cookies that Flotilla sets by default for sticky sessions. */
+const STICKY_COOKIE = /^FLOTILLA(?:_|$)/;
 
 /** Returns null unless the request is to be counted. That case allocates nothing. */
 function choose(exchange: Exchange, route: RouteTable, pool: Pool): Subject | null {
@@ -50,9 +51,9 @@ function choose(exchange: Exchange, route: RouteTable, pool: Pool): Subject | nu
 
 function hasLogin({ head }: Exchange, { spec: { affinity } }: Pool): boolean {
   if (head.field('authorization') !== undefined) return true;
-  const ownName = (affinity?.type === 'cookie' && affinity.name) || DEFAULT_AFFINITY_COOKIE;
-  const names = (head.field('cookie') ?? '').split(';').map((cookie) => cookie.split('=', 1)[0]?.trim());
-  return names.some((name) => name !== '' && name !== ownName && name !== DEFAULT_AFFINITY_COOKIE);
+  const ownName = affinity?.type === 'cookie' ? affinity.name : null;
+  const names = (head.field('cookie') ?? '').split(';').map((cookie) => cookie.split('=', 1)[0]?.trim() ?? '');
+  return names.some((name) => name !== '' && name !== ownName && !STICKY_COOKIE.test(name));
 }
 
 /** Call it when a request turns to its pool, before it has a backend. */
