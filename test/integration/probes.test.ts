@@ -31,7 +31,7 @@ async function serve(id = 'b1', body = 'Welcome') {
     return response.writeHead(site.status, { 'cache-control': 'max-age=600' }).end(site.body);
   }).listen(0, '127.0.0.1');
   await once(server, 'listening');
-  onTestFinished(() => void server.close().closeAllConnections());
+  onTestFinished(() => server.close().closeAllConnections());
   site.backend.address = `127.0.0.1:${(server.address() as AddressInfo).port}`;
   return site;
 }

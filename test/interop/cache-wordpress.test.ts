@@ -61,7 +61,7 @@ describe.skipIf(!canRunWordPress())('WordPress', () => {
       admin_password: PASSWORD,
       admin_password2: PASSWORD,
     });
-    expect(installed.body).toContain('Success!');
+    if (!installed.body.includes('Success!')) throw new Error(`WordPress was not installed: ${installed.body}`);
     editor = (await visit(fronts.Flotilla, '/wp-login.php', '', { log: 'ann', pwd: PASSWORD })).cookie;
   });
   afterAll(async () => {

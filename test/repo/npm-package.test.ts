@@ -66,7 +66,7 @@ test('the dashboard imports only types and the bundled entries from other packag
     (path) =>
       path.startsWith(WEB) &&
       !isTest(path) &&
-      /^import (?!type\b)[^;]*'@flotilla\/(?!shared\/(traversal|spare|outcomes|cache)')/m.test(read(path)),
+      /^import (?!type\b)[^;]*'@flotilla\/(?!shared\/(traversal|spare|outcomes|problems|cache)')/m.test(read(path)),
   );
   expect(report(problems, 'use `import type`: scripts/dashboard.mjs does not notice their changes')).toBe('');
 });

@@ -4,7 +4,7 @@
  *
  * A *kind* names what has failed or worked, such as `pool shop`, `POST /cart in pool shop` or `certificate https/shop.example.com`.
  */
-import { hash32 } from './balancing/hash.ts';
+import { hash32 } from './balancing/index.ts';
 import { isOutcomeName, type OutcomeName, OUTCOMES } from './outcomes.ts';
 
 /** An outcome, or a handshake that failed with or without a known fault of the certificate. */

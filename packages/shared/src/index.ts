@@ -4,6 +4,7 @@
  */
 import './get-or-insert.ts';
 
+export * from './accepted-probes.ts';
 export type * from './api/index.ts';
 export * from './balancing/index.ts';
 export * from './blocks/index.ts';

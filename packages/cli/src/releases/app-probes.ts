@@ -1,6 +1,5 @@
 /** Sorts the results that the probes of apps have got from a new server. */
-import type { ProbeOutcome } from '@flotilla/shared';
-import { isProbeAccepted } from '@flotilla/shared/apps';
+import { isProbeAccepted, type ProbeOutcome } from '@flotilla/shared';
 import { mayBeLoading } from './pages.ts';
 
 export interface FailedProbe {

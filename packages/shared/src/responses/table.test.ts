@@ -17,7 +17,8 @@ const response = (group: string, more: Partial<CountedResponse> = {}): CountedRe
   weight: 1,
   ...more,
 });
-const slug = (number: number): string => [...String(number)].map((digit) => 'abcdefghij'[Number(digit)]).join('');
+const slug = (number: number): string =>
+  String(number).replaceAll(/\d/g, (digit) => 'abcdefghij'.charAt(Number(digit)));
 
 it.each([
   ['/', ['GET /', 'GET /**', 'GET']],

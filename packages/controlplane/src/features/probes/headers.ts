@@ -1,6 +1,6 @@
 /** Reads the headers of a probe from its secret. No error quotes any of it. */
 
-const LINE = /^([\w!#$%&'*+.^`|~-]+):[ \t]*([^\0-\b\n-\x1f\x7f]*)$/;
+const LINE = /^([\w!#$%&'*+.^`|~-]+):[ \t]*([\t\P{Cc}]*)$/u;
 /** These select the site, frame the request, or describe the client. */
 const RESERVED =
   /^(host|connection|keep-alive|upgrade|te|trailer|transfer-encoding|content-length|expect|accept-encoding|forwarded|x-forwarded-.*|x-real-ip)$/;

@@ -1,5 +1,5 @@
 /** What the probes of apps show about a guarded change. Pure. */
-import { isProbeAccepted } from '@flotilla/shared/apps';
+import { isProbeAccepted } from '@flotilla/shared';
 import type { ProbedApp, ProbeState } from '../../../state/probe-states.ts';
 import type { Harm } from './evidence.ts';
 import type { Scope } from './scope.ts';
