@@ -180,3 +180,12 @@ it('checks node settings and the initial configuration that they name', async ()
     expect.stringContaining('a.yaml:2:5: certificates[0].certFile: is read only by'),
   );
 });
+
+it('gives no location to a refusal that concerns an app', async () => {
+  write({ 'cluster.yaml': 'pools: []\n' });
+  for (const merge of [undefined, { merged: {}, own: {} }]) {
+    const error = new FlotillaError('CONFLICT', 'refused', { details: [{ path: 'app intra', message: 'add a line' }] });
+    const errors = await errorsOf(() => load('cluster.yaml').withLocations(Promise.reject(error), merge));
+    expect(errors).toEqual(['app intra: add a line']);
+  }
+});

@@ -26,6 +26,8 @@ import { expandVariables, type Report, reportVariables } from './variables.ts';
 
 /** Skips hidden files, such as the lock files of editors and the internals of a Kubernetes volume. */
 const CONFIG_FILE = /^[^.].*\.(ya?ml|json)$/i;
+/** A path such as `app shop` names an item of the cluster, not a place in a document. */
+const ITEM_OF_CLUSTER = /^[a-z]+ [\w.-]+$/;
 const VARIABLE_WARNINGS_MAX_COUNT = 10;
 
 export interface ConfigFiles {
@@ -179,6 +181,7 @@ export class ConfigSource {
 
   #locate(details: readonly ErrorDetail[], merge?: Merge): Located[] {
     return details.map((detail) => {
+      if (ITEM_OF_CLUSTER.test(detail.path) && !Object.hasOwn(this.document, detail.path)) return detail;
       const path = merge === undefined ? detail.path : ownPath(detail.path, merge.merged, merge.own);
       return path === null ? detail : locate(this.#files, { ...detail, path });
     });
