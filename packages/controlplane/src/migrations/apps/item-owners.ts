@@ -16,7 +16,7 @@ import {
   routeReferences,
   rowsOf,
 } from '../../features/configuration/state/index.ts';
-import { matchesAny, ownerBefore } from '../../features/tokens/state/index.ts';
+import { matchesAny, ownerBefore, SCOPED_ACTOR } from '../../features/tokens/state/index.ts';
 import type { Context } from '../../state/context.ts';
 import { clusterLevel } from '../../state/feature-level.ts';
 import type { ReadonlyState } from '../../state/state.ts';
@@ -39,14 +39,16 @@ export function recordItemOwners({ state }: Context, previousLevel: number): voi
 export function derivedOwners(state: ReadonlyState): Map<string, ItemOwnerRow> {
   const users = appsByItem(state);
   const replacements = replacedSecrets(state);
+  const [writes, restarts] = [lastWrites(state), restartsByAdmins(state)];
   const rows = new Map<string, ItemOwnerRow>();
   const add = (key: string, team: Team, removedIndex?: number): void => {
     const apps = [...(users.get(key) ?? [])].sort();
-    const owner = ownerAmong(team, apps);
+    const restart = apps.length === 0 ? restartAfter(team, writes.get(key) ?? 0, restarts) : undefined;
+    const owner = ownerAmong(restart === undefined ? team : undefined, apps);
     const allowed = apps.filter((app) => app !== owner.app).map((app) => ({ app, index: state.meta.revision }));
     const wasForeign = (revision: number): boolean =>
       !isSame(ownerBefore(state, key.slice('secret/'.length), revision), team);
-    const movedIndex = replacements.get(key)?.find(wasForeign) ?? 0;
+    const movedIndex = Math.max(replacements.get(key)?.find(wasForeign) ?? 0, restart ?? 0);
     if (owner.app !== null || allowed.length > 0 || movedIndex > 0)
       rows.set(key, { ...owner, allowed, movedIndex, ...(removedIndex !== undefined && { removedIndex }) });
   };
@@ -58,6 +60,34 @@ export function derivedOwners(state: ReadonlyState): Map<string, ItemOwnerRow> {
     if (!state.secrets.has(name)) add(key, ownerBefore(state, name, deletion), deletion);
   }
   return rows;
+}
+
+interface Restart {
+  readonly app: string;
+  readonly revision: number;
+}
+
+/** Returns when an admin has applied a file under the name of a deleted app, as far as the stored versions tell. */
+function restartsByAdmins({ apps }: ReadonlyState): Restart[] {
+  return Array.from(apps.entries()).flatMap(([app, { versions }]) =>
+    versions
+      .slice(0, -1)
+      .filter(({ isFirst, restores, author }) => isFirst && restores === undefined && !author.startsWith(SCOPED_ACTOR))
+      .map(({ revision }) => ({ app, revision })),
+  );
+}
+
+/** An admin's file may be for another team, which must not get what the previous one has stored before. */
+const restartAfter = (team: Team, written: number, restarts: readonly Restart[]): number | undefined =>
+  restarts.find(({ app, revision }) => revision > written && matchesAny(team ?? [], app))?.revision;
+
+/** Returns the last revision in the history that has written each secret and certificate. */
+function lastWrites(state: ReadonlyState): Map<string, number> {
+  const revisions = new Map<string, number>();
+  for (const { revision, undo } of readHistory(state))
+    for (const list of ['secrets', 'certificates'] as const)
+      for (const name of Object.keys(undo[list] ?? {})) revisions.getOrInsert(`${KIND_OF[list]}/${name}`, revision);
+  return revisions;
 }
 
 /** A team had already lost an item that only the apps of others used, and must not get it back. */

@@ -230,6 +230,20 @@ describe('the upgrade', () => {
     expect(ownersIn(log)['unused']).toBe('new-one');
   });
 
+  it.for([
+    ['an admin', 'cluster'],
+    ['the team', 'shop'],
+  ])('gives an unused secret of a deleted app that %s has created again to: %s', ([creator, owner]) => {
+    const { log, team, finish } = start();
+    store(log, 'old', 'one', team);
+    log.apply(appOf('shop', login('old')), team);
+    log.delete('shop', team);
+    log.apply(appOf('shop'), creator === 'the team' ? team : {});
+    store(log, 'new', 'one', team);
+    finish();
+    expect(ownersIn(log)).toEqual({ old: owner, new: 'shop' });
+  });
+
   it("lets no pending guard give a team the admin's value, and returns a deleted secret to its team", () => {
     const { log, team, finish } = start();
     store(log, 'key', 'of the admin');

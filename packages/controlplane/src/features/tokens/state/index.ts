@@ -13,7 +13,7 @@ import { applyCreate, applyRevoke } from './tokens.ts';
 export { ownerBefore } from '../../../migrations/tokens/stored-items.ts';
 export { matchesAny } from './patterns.ts';
 export type { TokenPeriod } from './tables.ts';
-export { tokenPeriods } from './tokens.ts';
+export { SCOPED_ACTOR, tokenPeriods } from './tokens.ts';
 
 const ENTRIES_MAX_COUNT = 100;
 const ENTRY_MAX_CHARS = 270;

@@ -8,7 +8,7 @@ import type { TokenPeriod, TokenRow } from './tables.ts';
 
 const TOKENS_MAX_COUNT = 1_000;
 /** No role has this name, so a token from a file cannot appear as a token for apps. */
-const SCOPED_ACTOR = 'apps@';
+export const SCOPED_ACTOR = 'apps@';
 
 /** Returns the name of a token in the audit trail. */
 export const actorOf = (name: string, { role }: TokenRow): string =>
