@@ -48,6 +48,7 @@ import {
   appOf,
   type Expansion,
   expansionOf,
+  otherAuthorOf,
   type Provenance,
   provenanceOf,
   readLiveApp,
@@ -172,7 +173,11 @@ function expand(
     (version) => restores !== undefined && [version.revision, version.restores].includes(restores),
   );
   const pools = resources.pools.map((pool) => withKnownIds(batch, withDefaults(batch, pool, restored), applied));
-  return { ...resources, pools, ...choices, ...provenance };
+  const { set } = provenance;
+  // The leader's update replaces an expansion in place, so it must keep what that has recorded.
+  const otherAuthor =
+    restores === undefined && row && set ? otherAuthorOf(row, set, batch.options.author) : before?.otherAuthor;
+  return { ...resources, pools, ...choices, ...provenance, ...(otherAuthor !== undefined && { otherAuthor }) };
 }
 
 /** A rollback changes neither the source nor the set. */
@@ -253,7 +258,7 @@ function newVersion(
   const content = versionContent(app, expansion);
   const current = previous?.name === app.app ? currentVersion(previous) : undefined;
   const resourcesOf = (version: VersionContent) => {
-    const stored = expansionOf(version);
+    const { otherAuthor: _otherAuthor, ...stored } = expansionOf(version);
     // The cluster file can rename a listener, which is no change of the app.
     return { ...stored, listeners: stored.listeners.map((listener) => ({ ...listener, name: '' })), isDerived: null };
   };

@@ -1,7 +1,7 @@
 /** Finds the apps that a request deletes because their set no longer has a file for them. */
 import type { ErrorDetail } from '@flotilla/shared';
 import type { ReadonlyState } from '../../../state-machine/index.ts';
-import { expansionOf, provenanceOf } from '../resources/versions.ts';
+import { otherAuthorOf, provenanceOf } from '../resources/versions.ts';
 import { liveApps } from '../state/rows.ts';
 import type { AppRow } from '../state/tables.ts';
 import type { Options } from './target.ts';
@@ -20,14 +20,10 @@ export function prunedApps(
     (row) => !given.has(row.name) && mayPrune(row.name) && provenanceOf(row).set === set,
   );
   // The last file alone proves nothing, because an app stays in its set if somebody else applies its file.
-  const otherAuthorOf = ({ versions }: AppRow): string | undefined =>
-    versions.find(
-      (version) => version.restores === undefined && version.author !== author && expansionOf(version).set === set,
-    )?.author;
-  const isSpared = (row: AppRow): boolean => sameAuthor === true && otherAuthorOf(row) !== undefined;
+  const isSpared = (row: AppRow): boolean => sameAuthor === true && otherAuthorOf(row, set, author) !== undefined;
   const spared = gone.filter(isSpared).map((row) => ({
     path: '',
-    message: `app ${row.name} of set ${set} is not pruned, because ${otherAuthorOf(row) || 'anonymous'} has applied it too; to prune it, name the set`,
+    message: `app ${row.name} of set ${set} is not pruned, because ${otherAuthorOf(row, set, author) || 'anonymous'} has applied it too; to delete it, run: flotilla delete app ${row.name}`,
   }));
   return { pruned: gone.filter((row) => !isSpared(row)), spared };
 }

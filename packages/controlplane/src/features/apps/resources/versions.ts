@@ -35,6 +35,8 @@ export interface Provenance {
 export interface Expansion extends Resources, Provenance {
   readonly poolName: string;
   readonly redirectPort?: number;
+  /** Somebody else who has applied the app in this set. Each file passes it on, so it outlasts the stored versions. */
+  readonly otherAuthor?: string;
   /** True if its orders have only the settings of the file and the cluster. Otherwise they keep what they have. */
   readonly isDerived?: boolean;
   /** By host, the certificates that it had at an upgrade, if the rules would give it others. None means plain HTTP. */
@@ -47,6 +49,15 @@ export const expansionOf = ({ expansion }: VersionContent): Expansion => JSON.pa
 export function provenanceOf(row: AppRow): Provenance {
   const { source, set } = expansionOf(appliedVersion(row));
   return { ...(source && { source }), ...(set && { set }) };
+}
+
+/** Returns somebody besides `author` who has ever applied a file of the app in the set. */
+export function otherAuthorOf({ versions }: AppRow, set: string, author: string | undefined): string | undefined {
+  const authors = versions.flatMap((version) => {
+    const expansion = expansionOf(version);
+    return version.restores === undefined && expansion.set === set ? [version.author, expansion.otherAuthor] : [];
+  });
+  return authors.find((each) => each !== undefined && each !== author);
 }
 
 export function fileOfApp(state: ReadonlyState, name: string): App | undefined {

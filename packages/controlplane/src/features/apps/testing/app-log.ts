@@ -25,7 +25,7 @@ import { liveApps } from '../state/rows.ts';
 import type { Options } from '../planning/target.ts';
 import { describeApp } from '../views.ts';
 
-export interface AppLogOptions extends Pick<Options, 'edits' | 'exact' | 'source' | 'set'> {
+export interface AppLogOptions extends Pick<Options, 'edits' | 'exact' | 'source' | 'set' | 'mayPrune' | 'sameAuthor'> {
   readonly takeOver?: boolean;
   readonly changeApps?: string;
   readonly guard?: GuardSettings;
