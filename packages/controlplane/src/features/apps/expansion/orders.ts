@@ -40,8 +40,36 @@ export const keeping = (host: string, settings: OrderSettings): Order => ({
   warning: `the certificate of ${host} keeps a CA or settings that a new cluster would not give it; add the line ${lineFor(settings)}, or name another CA there`,
 });
 
+/** Without these, a CA that needs them refuses every renewal. */
+const ACCESS_FIELDS = ['ca', 'eab'] as const;
+
+/** A team's token cannot name the certificates and secrets of the cluster. */
+const lineWithApplier = (acme: OrderSettings): string =>
+  `${lineFor(acme)}${ACCESS_FIELDS.some((field) => acme[field]) ? " (an admin must apply it, unless the app's team may use what it names)" : ''}`;
+
+/** Throws if the order would lose its CA, or its access to that CA, only because no file names them. */
+export function orderOf(app: App, host: string, sources: OrderSources): Order {
+  const order = deriveOrder(app, host, sources);
+  const isSameCa = (item: OrderSettings): boolean => directoryOf(item) === directoryOf(order.settings);
+  const common = sources.settings?.acme;
+  // While the cluster file describes the CA, it decides what that CA needs.
+  if ((common && isSameCa(common)) || sources.ofCluster.some(isSameCa)) return order;
+  for (const current of sources.ofApp.filter(isSameCa)) {
+    const lost = ACCESS_FIELDS.filter(
+      (field) => current[field] && !order.settings[field] && app.acme?.[field] !== null,
+    );
+    if (lost.length === 0) continue;
+    const line = lineWithApplier({ ...accountOf(current), ...app.acme });
+    throw new PlacementError(
+      'unnamed-ca',
+      `the order for ${host} would lose ${lost.join(' and ')}; add the line ${line}, or write null for what the CA no longer needs`,
+    );
+  }
+  return order;
+}
+
 /** Throws if Let's Encrypt would learn of a name only because no file names the CA that is in use. */
-export function orderOf({ acme }: App, host: string, sources: OrderSources): Order {
+function deriveOrder({ acme }: App, host: string, sources: OrderSources): Order {
   const { settings, ofCluster, ofApp, kept, isInherited } = sources;
   const common = settings?.acme;
   const directory = acme?.directory ?? directoryOf(common);
@@ -61,7 +89,7 @@ export function orderOf({ acme }: App, host: string, sources: OrderSources): Ord
   ];
   const other = inUse.find((order) => isDefault && !isLetsEncrypt(order));
   if (other === undefined) return { settings: wanted };
-  const lines = `${lineFor({ ...accountOf(other), ...acme })}, or for Let's Encrypt ${lineFor(wanted)}`;
+  const lines = `${lineWithApplier({ ...accountOf(other), ...acme })}, or for Let's Encrypt ${lineFor(wanted)}`;
   throw new PlacementError(
     'unnamed-ca',
     `no CA is named for ${host}, but a private one is in use; add the line ${lines}`,

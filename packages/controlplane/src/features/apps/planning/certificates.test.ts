@@ -68,6 +68,27 @@ describe('the CA', () => {
     expect(orderOf()).toMatchObject(ACME);
   });
 
+  it.for([{ ca: 'root' }, { eab: { keyId: 'id', secret: 'key' } }])('keeps %j until a file ends it', (access) => {
+    const stored = {
+      certificates: [{ name: 'root', certPem: upload.certPem }],
+      secrets: [{ name: 'key', value: 'a2V5' }],
+    };
+    const [field = ''] = Object.keys(access);
+    log.applyCluster({ ...stored, settings: { acme: { ...ACME, ...access } } });
+    log.apply(shop());
+    expect(refusalOf(() => log.applyCluster(stored, '*'))).toContain('an admin must apply it');
+    log.apply(shop('shop', { acme: ACME }));
+    expect(refusalOf(() => log.applyCluster(stored, '*'))).toContain(`would lose ${field}`);
+    log.apply(shop('shop', { acme: { ...ACME, ...access } }));
+    log.applyCluster(stored);
+    log.settle();
+    for (const write of [() => log.apply(shop('shop', { acme: ACME })), () => log.rollBack('shop')])
+      expect(refusalOf(write)).toContain(`would lose ${field}`);
+    expect(orderOf()).toMatchObject(access);
+    log.apply(shop('shop', { acme: { ...ACME, [field]: null } }));
+    expect(orderOf()).toMatchObject({ [field]: null });
+  });
+
   it("is not Let's Encrypt for a deleted app that returns after its private one has left the settings", () => {
     log.applyCluster({ settings: { acme: ACME } });
     log.apply(shop());
