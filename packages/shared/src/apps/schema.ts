@@ -79,7 +79,11 @@ export const AppSchema = closed(
       DEFAULT_PORTS.http,
     ),
     httpsPort: withDefault(port('The port on which clients connect with TLS.'), DEFAULT_PORTS.https),
-    address: orNull(text('Selects the listeners of this IP address or virtual address, if a port has several.')),
+    address: orNull(
+      text(
+        'Selects the listeners of this IP address or virtual address, if a port has several. `*` selects those for all addresses.',
+      ),
+    ),
     listener: orNull(
       closed(
         without(
@@ -111,6 +115,13 @@ export interface App extends Omit<Pool, 'name'> {
   readonly address?: string | null;
   readonly listener?: Partial<Listener> | null;
 }
+
+/** The value of `address` that selects the listeners for all addresses. */
+export const ALL_ADDRESSES = '*';
+
+/** Returns the IP address or virtual address that the app names, if any. */
+export const specificAddressOf = ({ address }: Pick<App, 'address'>): string | undefined =>
+  address && address !== ALL_ADDRESSES ? address : undefined;
 
 /** Returns the pool that the top-level fields describe, or null if the app has only routes. */
 export function mainPoolOf(app: App, name: string): Pool | null {

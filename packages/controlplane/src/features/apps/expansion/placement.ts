@@ -10,6 +10,7 @@ import {
   isForHost,
   type Listener,
   namesOf,
+  specificAddressOf,
   viewOf,
 } from '@flotilla/shared/apps';
 import { resolveListenerAddress } from '@flotilla/shared/schema';
@@ -116,7 +117,8 @@ function mayServePlainly(app: App, host: string, { plain, secure }: Record<'plai
 
 const refOf = ({ name, port, protocol }: ListenerRef): ListenerRef => ({ name, port, protocol });
 
-function listenersOn(port: number, { address }: App, { listeners, steering }: Cluster) {
+function listenersOn(port: number, app: App, { listeners, steering }: Cluster) {
+  const address = specificAddressOf(app);
   const ipOf = (entry: string): string | null => resolveListenerAddress(entry, steering?.addresses ?? []);
   const all = listeners.filter((item) => item.port === port && item.protocol !== 'udp');
   return {
@@ -149,11 +151,12 @@ function sharedListener(app: App, scheme: Scheme, port: number, cluster: Cluster
 
 function ownListener(app: App, scheme: Scheme, port: number, cluster: Cluster): ListenerRef {
   const { general, ofAddress } = listenersOn(port, app, cluster);
-  const present = app.address ? ofAddress : general;
+  const address = specificAddressOf(app);
+  const present = address ? ofAddress : general;
   const isOwn = ({ name }: Listener): boolean => cluster.ownerOfListener(name) === app.app;
   if (present !== undefined && !isOwn(present)) throw taken(scheme, present);
   const name = cluster.listeners.find(isOwn)?.name ?? freeName(app.app, namesOf(cluster.listeners));
-  return { name, port, protocol: scheme, ...(app.address && { addresses: [app.address] }) };
+  return { name, port, protocol: scheme, ...(address && { addresses: [address] }) };
 }
 
 const taken = (scheme: Scheme, { name, port, protocol }: Listener): PlacementError =>

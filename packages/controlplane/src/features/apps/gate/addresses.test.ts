@@ -1,7 +1,7 @@
 /** Tests that the files determine on which of a port's listeners an app is. */
 import { expect, it } from 'vitest';
 import { AppLog } from '../testing/app-log.ts';
-import { appOf, refusalOf } from '../testing/samples.ts';
+import { ACME, appOf, certificateOf, refusalOf } from '../testing/samples.ts';
 import { servedBy } from '../testing/served.ts';
 
 const general = { name: 'web', port: 80, protocol: 'http' };
@@ -25,10 +25,35 @@ it.for([general, on('outer', '10.0.0.2')])('refuses listener $name until the app
   expect(servedBy(log.state)).toEqual(servedBy(served(listeners, pinned).state));
 });
 
-it('moves an app to the listener for all addresses if its file drops the address', () => {
-  const log = served([inner, general], appOf('shop', { address: '10.0.0.1' }));
-  log.apply(appOf('shop'));
+it('moves an app to the listener for all addresses only if its file says so, and never in a rollback', () => {
+  const log = served([inner], appOf('shop'));
+  log.apply(appOf('shop', { address: '10.0.0.1' }));
+  log.applyCluster({ listeners: [inner, general] });
+  for (const write of [() => log.apply(appOf('shop')), () => log.rollBack('shop')])
+    expect(refusalOf(write)).toMatch(/add the line address: "10.0.0.1".*address: "\*"/);
+  log.apply(appOf('shop', { address: '*' }));
   expect(servedBy(log.state)).toEqual(servedBy(served([inner, general], appOf('shop')).state));
+  expect(refusalOf(() => log.apply(appOf('shop')))).toBe('accepted');
+});
+
+const address = '10.0.0.1';
+const ownListener = { httpPort: 81, listener: { allow: ['10.0.0.0/8'] } };
+it.for([
+  ['another port', {}, { httpPort: 81 }],
+  ['a port without a listener for its address', { address }, { address, httpPort: 81 }],
+  ['HTTPS', {}, { acme: ACME }],
+  ['an address that only the file had', { address: '10.0.0.2' }, { address: '10.0.0.3' }],
+  ['a listener of its own', { ...ownListener, address }, ownListener],
+] as const)('needs "*" to reach all addresses through %s', ([, before, after]) => {
+  const log = served('address' in before ? [inner, on('outer', '10.0.0.2')] : [inner], appOf('shop', before));
+  expect(refusalOf(() => log.apply(appOf('shop', after)))).toContain('would be on all addresses');
+  expect(refusalOf(() => log.apply(appOf('shop', { ...after, address: '*' })))).toBe('accepted');
+});
+
+it('does not count the redirect to HTTPS as serving a host', async () => {
+  const certificates = [await certificateOf('own', 'shop.test')];
+  const log = served([], appOf('shop', { certificates, address, listener: { allow: ['10.0.0.0/8'] } }));
+  expect(refusalOf(() => log.apply(appOf('shop', { certificates })))).toContain('would be on all addresses');
 });
 
 it('leaves a site that was taken over on its listener, and accepts further cluster files', () => {

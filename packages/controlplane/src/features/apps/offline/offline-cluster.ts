@@ -1,7 +1,7 @@
 /** Expands apps into an empty cluster for `validate`, and traces each path of the result back to their files. */
 import { rootCertificates } from 'node:tls';
 import { type ErrorDetail, FlotillaError, isObject } from '@flotilla/shared';
-import { type App, type Certificate, type Document, isAddress } from '@flotilla/shared/apps';
+import { type App, type Certificate, type Document, isAddress, specificAddressOf } from '@flotilla/shared/apps';
 import { validateConfig } from '@flotilla/shared/schema';
 import { pathOf, stepsOf } from '@flotilla/shared/yaml';
 import { expandApp } from '../expansion/expand.ts';
@@ -73,7 +73,7 @@ export class OfflineCluster {
 
   add(given: App, path: string): void {
     const app = withOrigins(given, path);
-    const { certificate: wanted, address } = app;
+    const [wanted, address] = [app.certificate, specificAddressOf(app)];
     if (wanted && !app.certificates?.some(({ name }) => name === wanted))
       this.#assume('certificate', wanted, `${path}.certificate`);
     if (address && !isAddress(address)) this.#assumeAddress(address, `${path}.address`);

@@ -158,7 +158,7 @@ describe('listeners', () => {
     expect(refusalOf(() => log.apply(admin, { changeApps: 'blog' }))).toContain('from the sites of listener http');
     log.apply(admin, { changeApps: 'blog', takeOver: true });
     log.apply(appOf('shop'));
-    log.apply(appOf('admin'));
+    log.apply(appOf('admin', { address: '*' }));
     expect([namesIn(log, 'listeners'), routesOf(log).length]).toEqual([['http'], 4]);
   });
 

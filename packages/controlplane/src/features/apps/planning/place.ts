@@ -10,6 +10,7 @@ import {
   type Listener,
   namesOf,
   siteOf,
+  specificAddressOf,
   widerHosts,
   wildcardOf,
 } from '@flotilla/shared/apps';
@@ -74,7 +75,7 @@ export function placeApp(batch: Batch, wish: Wish, previous: AppRow | undefined)
   const isOwn = (name: string): boolean => previous?.owns.includes(keyOf('certificate', name)) === true;
   const narrowed = (row: StoredListener): Listener => {
     const { name, protocol, addresses = [], tls, allow, deny, filters } = row;
-    const isElsewhere = !app.address && addresses.length > 0 && ownerOfListener(name) !== undefined;
+    const isElsewhere = !specificAddressOf(app) && addresses.length > 0 && ownerOfListener(name) !== undefined;
     const isHidden = name === own || isElsewhere || ownerOf(state, { kind: 'listener', name }) !== undefined;
     const listed = namesOf(certificates)
       .filter((item) => positionOn(row, item) !== -1 && (!isReserved(row, item) || isOwn(item)))
@@ -111,7 +112,8 @@ export function placeApp(batch: Batch, wish: Wish, previous: AppRow | undefined)
 }
 
 /** Throws if the connections to the app's address go to the listener of a provider, which has only its own routes. */
-function reachable({ state }: Batch, { address }: App, placement: Placement): Placement {
+function reachable({ state }: Batch, app: App, placement: Placement): Placement {
+  const address = specificAddressOf(app);
   const ip = address ? resolveListenerAddress(address, virtualAddressesOf(state)) : null;
   for (const ref of ip === null ? [] : placement.hosts.flatMap(({ http, https }) => [http ?? [], https ?? []].flat())) {
     const name = listenerAt(listenersOn(state, ref.port), ip ?? '')?.name ?? '';
@@ -185,7 +187,7 @@ function ownListenerOf(batch: Batch, app: App, previous: AppRow | undefined): st
   const isCandidate = (row: StoredListener): boolean =>
     row.protocol === protocol &&
     row.port === port &&
-    (row.addresses ?? []).join() === (app.address ?? '') &&
+    (row.addresses ?? []).join() === (specificAddressOf(app) ?? '') &&
     row.routes.length > 0 &&
     !batch.state.appClaims.has(keyOf('listener', row.name)) &&
     !servesOthers(batch, row, hosts);

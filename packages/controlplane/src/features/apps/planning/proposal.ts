@@ -9,6 +9,7 @@ import { Batch, refuseConflicts } from './batch.ts';
 import { buildDelta } from './build-delta.ts';
 import { urlOf } from '../resources/client-ports.ts';
 import { joinPath, within } from '../input/file-paths.ts';
+import { refuseGainedAddresses } from './gained-addresses.ts';
 import { findLeftovers, previewDelta } from './leftovers.ts';
 import { addedLoginsOfApp } from './logins.ts';
 import type { MaintenanceFilter } from '../resources/maintenance.ts';
@@ -66,6 +67,7 @@ export function proposeApps(state: ReadonlyState, wishes: readonly Wish[], optio
     wishes.flatMap((wish) => addedLoginsOfApp(batch, wish)),
   );
   const targets = [...wishes.map((wish) => planApp(batch, wish)), ...batch.pruned.map(planDeletion)];
+  refuseGainedAddresses(batch, targets);
   const ownerOf = checkNames(batch, wishes, targets);
   const proposal = proposalOf(state, batch.routes, targets, options);
   const review = { batch, ownerOf, ...previewDelta(state, proposal.delta) };
