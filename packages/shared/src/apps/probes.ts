@@ -59,3 +59,22 @@ export function probedHost({ hosts }: ProbedApp, probe: AppProbe): { name: strin
 /** Whether a listener with these TLS settings refuses a client without a certificate. */
 export const requiresClientCertificate = (tls: NonNullable<ProbedApp['listener']>['tls']): boolean =>
   Boolean(tls?.clientCa) && (tls?.clientAuth ?? 'require') === 'require';
+
+export function* probeErrors(app: ProbedApp): Generator<ErrorDetail> {
+  const { probes = [] } = app;
+  for (const [at, probe] of probes.entries()) {
+    // A server that resolves `//name` or `/\name` as a URL would read it as another host.
+    if (!/^\/(?![/\\])[!-"$-~]*$/.test(probe.path))
+      yield {
+        path: `probes[${at}].path`,
+        message: 'must start with a single slash, and have no # or spaces; percent-encode characters outside ASCII',
+      };
+    if (probe.host !== undefined && probedHost(app, probe) === null)
+      yield { path: `probes[${at}].host`, message: "must be one of the app's hosts, or a name below its wildcard" };
+  }
+  if (probes.length > 0 && requiresClientCertificate(app.listener?.tls))
+    yield {
+      path: 'probes',
+      message: 'cannot pass a listener that requires a client certificate; remove them, and use deploy --check',
+    };
+}
