@@ -5,10 +5,13 @@
 import { isHealthy } from '@flotilla/shared';
 import type { Backend, Pool } from '../routing/table.ts';
 
-/** After an outage of all backends, sessions wait this long for theirs, unless it had failed this long before the others. */
-const RETURN_MS = 30_000;
-/** A pool that fails open may serve for good with failing checks, which must not count as an endless outage. */
-const FAIL_OPEN_OUTAGE_MAX_MS = 600_000;
+/**
+ * After an outage of all backends, sessions wait for theirs for this multiple of the outage's duration. Servers that
+ * reboot return many seconds apart, whereas a short overlap of two failures is no reason to expect a return.
+ */
+const RETURN_RATIO = 2;
+/** The limit of that wait. A backend that had failed this long before the others is not waited for. */
+const RETURN_MAX_MS = 30_000;
 
 export interface Moment {
   /** Monotonic time, in which all results are given. */
@@ -34,31 +37,38 @@ export interface Absence {
 /** Returns null unless the backend is down or refuses connections. One that was stopped on purpose is not expected back. */
 export function absenceOf(pool: Pool, backend: Backend, moment: Moment): Absence | null {
   const { state, shedsSessions } = backend.spec;
-  const { sinceMs, untilMs } = lastPeriodAway(backend, moment);
+  const { sinceMs, untilMs } = lastPeriodAway(pool, backend, moment);
   if (untilMs <= moment.nowMs || state === 'maintenance' || shedsSessions === true) return null;
   return { awayMs: moment.nowMs - sinceMs, outage: outageAround(pool, backend, sinceMs, moment) };
 }
 
 function outageAround(pool: Pool, backend: Backend, sinceMs: number, moment: Moment): Absence['outage'] {
   const { nowMs } = moment;
-  let lastFailureMs = -Infinity;
+  let lastFailureMs = sinceMs;
   let firstReturnMs = Infinity;
   for (const peer of pool.equalsOf(backend)) {
     if (peer.runtime === backend.runtime) continue;
-    const period = lastPeriodAway(peer, moment);
-    const isEndless = period.untilMs === Infinity && nowMs - period.sinceMs > FAIL_OPEN_OUTAGE_MAX_MS;
-    if (period.untilMs <= sinceMs || isEndless) return 'none';
+    const period = lastPeriodAway(pool, peer, moment);
+    // A peer is back once it accepts connections, although its verdict takes several more checks to rise.
+    const { returnedMs } = peer.runtime.refusals;
+    const returnMs = returnedMs >= period.sinceMs ? Math.min(returnedMs, period.untilMs) : period.untilMs;
+    if (returnMs <= sinceMs) return 'none';
     lastFailureMs = Math.max(lastFailureMs, period.sinceMs);
-    firstReturnMs = Math.min(firstReturnMs, period.untilMs);
+    firstReturnMs = Math.min(firstReturnMs, returnMs);
   }
   if (firstReturnMs > nowMs) return 'ongoing';
-  const failedTogether = lastFailureMs <= firstReturnMs && lastFailureMs - sinceMs <= RETURN_MS;
-  return failedTogether && nowMs - firstReturnMs < RETURN_MS ? 'ending' : 'none';
+  if (lastFailureMs - sinceMs > RETURN_MAX_MS) return 'none';
+  const holdMs = Math.min(RETURN_RATIO * (firstReturnMs - lastFailureMs), RETURN_MAX_MS);
+  return nowMs - firstReturnMs < holdMs ? 'ending' : 'none';
 }
 
 /** Joins the periods that the verdict and the refusals show if they overlap. Otherwise the later one counts. */
-function lastPeriodAway({ spec, runtime: { refusals } }: Backend, { nowMs, logNowMs }: Moment): Period {
+function lastPeriodAway(pool: Pool, backend: Backend, { nowMs, logNowMs }: Moment): Period {
+  const { spec } = backend;
+  const { refusals } = backend.runtime;
   if (spec.lastDown === undefined) return refusals;
+  // A pool that fails open may serve for good with failing checks, so its verdicts do not show that a backend is away.
+  if (!isHealthy(spec.verdict) && pool.servesPinned(backend)) return refusals;
   const offsetMs = nowMs - logNowMs;
   const sinceMs = spec.lastDown.sinceMs + offsetMs;
   const untilMs = isHealthy(spec.verdict) ? spec.upSinceMs + offsetMs : Infinity;

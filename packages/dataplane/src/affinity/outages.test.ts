@@ -27,7 +27,11 @@ const back = (downAgoMs: number, upAgoMs: number): Partial<BackendSpec> => ({
 });
 
 /** Starts the servers `home`, `peer` and `backup`, and a visitor with a session on the first. */
-async function startSite({ type, protocol }: (typeof KINDS)[number], more: Partial<AffinitySpec> = {}) {
+async function startSite(
+  { type, protocol }: (typeof KINDS)[number],
+  more: Partial<AffinitySpec> = {},
+  failOpen = false,
+) {
   const statuses: Record<string, number> = {};
   const startServer = (name: string) =>
     startApp((_, response) => void response.writeHead(statuses[name] ?? 200, { connection: 'close' }).end(name));
@@ -41,7 +45,7 @@ async function startSite({ type, protocol }: (typeof KINDS)[number], more: Parti
     const backends = Object.entries(apps).map(([id, { port }], slot) =>
       backendSpec(id, { port, slot, priority: Number(id === 'backup'), ...changes[id as Name] }),
     );
-    const pool = poolSpec('app', { backends, retry: RETRY, affinity: affinitySpec({ type, ...more }) });
+    const pool = poolSpec('app', { backends, failOpen, retry: RETRY, affinity: affinitySpec({ type, ...more }) });
     return routingSnapshot({ listeners: [listenerSpec('web', { protocol })], pools: [pool] });
   };
   const clock = runningClock();
@@ -128,6 +132,8 @@ describe.each(KINDS)('a session by $type over $protocol', (kind) => {
     ['has not passed its checks long after a restart', { home: down(60_000, true) }],
     ['was down long before an outage of the others', { home: down(100_000), peer: back(20_000, 5_000) }],
     ['is still away 30 s after the end of an outage', { home: down(60_000), peer: back(60_000, 31_000) }],
+    ['is still away 4 s after an outage of 1.5 s', { home: down(6_500), peer: back(5_500, 4_000) }],
+    ['failed 1 s before a restarted server passed its checks', { home: down(4_000), peer: back(60_000, 3_000) }],
   ] as const)('moves at once and for good if its server %s', async (_, changes) => {
     const site = await startSite(kind);
     site.set(changes);
@@ -145,6 +151,28 @@ describe.each(KINDS)('a session by $type over $protocol', (kind) => {
     site.set({ home: { weight: 0 } });
     expect(await site.visit()).toBe('home');
     expect(site.apps.peer.seen).toEqual([]);
+  });
+
+  test('does not move to a backup while its server is in maintenance', async () => {
+    const site = await startSite(kind);
+    site.set({ home: { state: 'maintenance' }, peer: down(60_000) });
+    expect(await site.visitAtOnce()).toBe('backup');
+    site.set({ home: { weight: 0 } });
+    expect(await site.visit()).toBe('home');
+  });
+
+  test('keeps its server if that returns 20 s after the first one from a reboot of 12 s', async () => {
+    const site = await startSite(kind);
+    site.set({ home: down(32_000), peer: back(32_000, 20_000) });
+    expect(await site.visitWaiting(() => site.set({ home: back(32_000, 0), peer: back(32_000, 20_000) }))).toBe('home');
+  });
+
+  test('moves to a server that serves with failing checks in a pool that fails open', async () => {
+    const site = await startSite(kind, {}, true);
+    site.set({ home: down(60_000), peer: down(60_000), backup: { state: 'maintenance' } });
+    expect(await site.visit()).toBe('home');
+    await site.stop('home');
+    expect(await site.visitWaiting(() => site.skip(3_000))).toBe('peer');
   });
 
   test('is refused rather than lent to the first server that returns from an outage', async () => {
@@ -184,6 +212,19 @@ describe.each([KINDS[0], KINDS[1]])('the HTTP sessions by $type', (kind) => {
     expect([await visit(), await site.newVisitor('cat')()]).toEqual(['peer', 'peer']);
     site.set({ peer: { weight: 0 } });
     expect(await visit()).toBe('peer');
+  });
+
+  test('move if their server fails after a restarted one has accepted a connection, but before that is up', async () => {
+    const site = await startSite(kind);
+    const visit = site.newVisitor('bob');
+    site.set({ home: { weight: 0 } });
+    expect(await visit()).toBe('peer');
+    site.set({ peer: down(5_000, true) });
+    expect(await visit()).toBe('peer');
+    site.skip(12_000);
+    // Negative times are after the peer's first connection: the home has failed 2 s later, and the peer is up after 12 s.
+    site.set({ home: down(-2_000), peer: back(5_000, -12_000) });
+    expect(await site.visitAtOnce()).toBe('peer');
   });
 
   test('do not move to a server that responds with an error', async () => {

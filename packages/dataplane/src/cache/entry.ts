@@ -18,10 +18,13 @@ export interface Location {
 
 /** What was known when the request for a response began. */
 export interface Origin extends Location {
-  /** The index of the latest purge, and the counts of `KeyMarks` for the URL. */
+  /** The log index of the latest purge at that time. Only purges with a higher index apply to the response. */
   readonly purgeIndex: number;
+  /** The hash of the host and the target, under which the node counts the writes and withdrawals of the URL. */
   readonly urlHash: number;
+  /** How often a request such as a POST had changed the URL. The response expires when that count changes. */
   readonly writesCount: number;
+  /** How often the backend had refused the URL with a 4xx. The response is discarded when that count changes. */
   readonly withdrawalsCount: number;
 }
 

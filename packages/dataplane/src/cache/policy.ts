@@ -32,7 +32,6 @@ export interface Fetch {
   readonly config: CacheConfig;
   /** The response sets a cookie, or the header of a session. */
   readonly startsSession: boolean;
-  readonly isFromBackup: boolean;
   /** When the request was sent and the response arrived, by the clock that the threads share. */
   readonly sentMs: number;
   readonly nowMs: number;
@@ -97,8 +96,6 @@ export function judge(head: ResponseHead, edited: ResponseHead, fetch: Fetch): F
   const trustsBackend = fetch.config.trustBackend === true;
   const isUsualStatus = STORED_STATUSES.has(head.status);
   if (!isUsualStatus && !(trustsBackend && stated !== undefined)) return 'status';
-  // A backup often serves an apology under every path.
-  if (stated === undefined && fetch.isFromBackup) return 'no-lifetime';
   const lifetimeMs = stated ?? (CONFIGURED_STATUSES.has(head.status) ? fetch.config.lifetimeMs : 0);
   // RFC 5861 lets a backend ask for a response to be served stale, even if that was never fresh.
   const asksForStale = trustsBackend && (directives.has('stale-while-revalidate') || directives.has('stale-if-error'));

@@ -4,7 +4,7 @@ import { type Field, FieldName } from '../message/field.ts';
 import type { ResponseHead } from '../message/head.ts';
 import { httpDateMs } from '../message/http-date.ts';
 import { localHead } from '../message/reply.ts';
-import { type Entry, headOf } from './entry.ts';
+import { Entry, headOf } from './entry.ts';
 
 const AGE = new FieldName('Age');
 const CACHE_STATUS = new FieldName('Cache-Status');
@@ -12,6 +12,7 @@ const CONTENT_RANGE = new FieldName('Content-Range');
 /** RFC 9110 §15.4.5. */
 const NOT_MODIFIED_NAMES =
   'cache-control cdn-cache-control content-location date etag expires last-modified vary'.split(' ');
+const LIFETIME_NAMES = new Set(['cache-control', 'cdn-cache-control', 'expires']);
 const NO_BODY = Buffer.alloc(0);
 
 export interface Served {
@@ -41,6 +42,12 @@ export function hitHead(entry: Entry, nowMs: number): ResponseHead {
     [...entry.fields, ...statusFields(entry, nowMs, 'hit')],
     entry.body.length,
   ));
+}
+
+/** Returns a copy of the entry whose fields forbid browsers and other caches to store it. */
+export function withNoStore({ stored, body }: Entry): Entry {
+  const fields = stored.fields.filter(([name]) => !LIFETIME_NAMES.has(name.toLowerCase()));
+  return new Entry({ ...stored, fields: [...fields, ['Cache-Control', 'no-store']] }, body);
 }
 
 /** `added` are fields for this client alone. */

@@ -8,15 +8,21 @@ export class Refusals {
   sinceMs = -Infinity;
   /** The end of the period. Until a connection succeeds, it is assumed to be shortly after the last refusal. */
   untilMs = -Infinity;
+  /** When the backend accepted its first connection while it was marked down for refusing its health checks. */
+  returnedMs = -Infinity;
   #isOver = true;
+  #hasReturned = false;
 
   refused(nowMs: number): void {
     if (this.#isOver || nowMs - this.untilMs > GAP_MAX_MS) this.sinceMs = nowMs;
     this.untilMs = nowMs + SUSPECT_MS;
-    this.#isOver = false;
+    this.returnedMs = -Infinity;
+    this.#isOver = this.#hasReturned = false;
   }
 
-  connected(nowMs: number): void {
+  connected(nowMs: number, isMarkedRefusing = false): void {
+    if (isMarkedRefusing && !this.#hasReturned) this.returnedMs = nowMs;
+    this.#hasReturned = isMarkedRefusing;
     this.untilMs = Math.min(this.untilMs, nowMs);
     this.#isOver = true;
   }

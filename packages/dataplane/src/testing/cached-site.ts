@@ -10,7 +10,7 @@ import {
   startApp,
   startConfiguredProxy,
 } from './configured-proxy.ts';
-import { affinitySpec } from './snapshots.ts';
+import { affinitySpec, backendSpec } from './snapshots.ts';
 
 export const CACHE_BYTES = 16 * 2 ** 20;
 export const FRESH = { 'cache-control': 'max-age=60' };
@@ -62,6 +62,16 @@ export async function startCachedSite(handler: Handler, listener: Partial<Listen
       const affinity = affinitySpec({ type: 'cookie', name: 'pin' });
       for (const proxy of proxies)
         proxy.replace({ ...snapshot, pools: snapshot.pools.map((pool) => ({ ...pool, affinity })) });
+    },
+    /** Makes the backend the backup of a regular server that is down. */
+    demote(): void {
+      const snapshot = configuredSnapshot(full, options);
+      const backends = [
+        backendSpec('regular', { verdict: 'down' }),
+        backendSpec('backup', { port: app.port, priority: 1, slot: 1 }),
+      ];
+      for (const proxy of proxies)
+        proxy.replace({ ...snapshot, pools: snapshot.pools.map((pool) => ({ ...pool, backends })) });
     },
     setFilters(filters: NonNullable<ListenerInput['filters']>): void {
       for (const proxy of proxies) proxy.replace(configuredSnapshot({ ...full, filters }, options));

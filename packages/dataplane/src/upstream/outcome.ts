@@ -75,7 +75,8 @@ export function recordOutcome(
   const { runtime } = backend;
   const { suspicion, penalty, errors } = effectsOf(outcome, details);
   if (outcome === 'upstream-connect-failure') runtime.refusals.refused(context.nowMs());
-  else if (outcome === 'connected' || outcome === 'stream-connected') runtime.refusals.connected(context.nowMs());
+  else if (outcome === 'connected' || outcome === 'stream-connected')
+    runtime.refusals.connected(context.nowMs(), backend.spec.lastDown?.mayBeRestarting);
   if (suspicion === 'clear') runtime.suspectUntilMs = 0;
   else if (suspicion === 'add') runtime.suspectUntilMs = context.nowMs() + (details?.suspectMs ?? SUSPECT_MS);
   if (penalty === 'clear') runtime.record.responded();

@@ -60,7 +60,7 @@ export const CACHE_MISSES = {
   status: 'the response is not a whole page, a permanent redirect or a 404',
   'too-large': 'the response is too large',
   incomplete: 'the response is a stream, has no reliable end, or was cut off',
-  'other-backend': 'the response came from the other release of a deployment',
+  'other-backend': 'the response came from a backup, or from the other release of a deployment',
   'no-memory': 'the node is low on memory',
   failed: 'the backend sent no response',
 } as const;

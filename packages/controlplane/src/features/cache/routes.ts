@@ -77,7 +77,10 @@ async function purge(context: ApiContext, request: FastifyRequest): Promise<ApiR
   return { host, pathPrefix, isExact, isServed, isCached, confirmed, unconfirmed, warnings };
 }
 
-/** Each filter has stored the page under the query without the parameters that it ignores. */
+/**
+ * Returns the digests of all queries under which a URL may be cached. A cache filter removes the parameters in its
+ * `ignoreQuery` before it stores a page, so a purge must name the query as each of the filters has shortened it.
+ */
 function digestsOf(query: string, caches: readonly { readonly ignoreQuery?: readonly string[] }[]): string[] {
   const stored = caches.map(({ ignoreQuery }) => queryOfTarget(withoutParameters(`?${query}`, ignoreQuery)));
   return [...new Set([query, ...stored].map(queryDigest))];

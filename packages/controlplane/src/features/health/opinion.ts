@@ -24,7 +24,10 @@ export interface OpinionMemory extends RoleMemory {
   isStale: boolean;
   /** The `detail` last passed to `onOpinion`. */
   reportedDetail: string;
-  /** Number of consecutive results that contradict the opinion, or would without an excuse. */
+  /**
+   * Number of consecutive checks whose result differs from this node's opinion of the backend. A check that has failed,
+   * but is treated as passed (`isExcused`), counts too.
+   */
   streak: number;
   /** Number of consecutive results that agree with the opinion, but have another kind of failure. */
   kindStreak: number;

@@ -47,11 +47,10 @@ export const cacheNowMs = ({ engine }: Exchange): number => sharedClockMs(engine
 export const urlHashOf = (host: string, target: string): number => hashOf(`${host}\n${target}`);
 export const isFailureStatus = (status: number): boolean => status === 500 || (status >= 502 && status <= 504);
 
-export function sourceOf(pool: Pool, backend: Backend | null): 'pool' | 'backup' | 'other' {
-  if (backend?.pool !== pool.spec.name) return 'other';
-  return backend.spec.priority > 0 && pool.backends.some(({ spec }) => spec.priority < backend.spec.priority)
-    ? 'backup'
-    : 'pool';
+/** Only the pool's regular backends may change the cache. A backup often serves an apology under every path. */
+export function isRegularBackend(pool: Pool, backend: Backend | null): boolean {
+  if (backend?.pool !== pool.spec.name) return false;
+  return backend.spec.priority === 0 || pool.backends.every(({ spec }) => spec.priority >= backend.spec.priority);
 }
 
 /** A request that may be answered from the cache. */
@@ -72,10 +71,10 @@ export function locationOf({ exchange, key, pool }: Lookup): Location {
 }
 
 /**
- * Removes all variants of a page if the backend refuses it to an anonymous visitor. The URLs that scanners try are not
- * counted, because several URLs share each counter.
+ * Removes all variants of a page if the backend refuses an anonymous GET. A HEAD does not count, because many frameworks
+ * have no route for it. Neither do the URLs that scanners try, because several URLs share each counter.
  */
-export function noteWithdrawal({ exchange, cache, key, found, isKnown }: Lookup, status: number): void {
+function noteWithdrawal({ exchange, cache, key, found, isKnown }: Lookup, status: number): void {
   if (key.audience !== AUDIENCE.anonymous || status < 400 || !describesPage(status)) return;
   if (isKnown && found?.stored.status !== status) cache.marks.countWithdrawal(urlHashOf(exchange.host, key.target));
 }
@@ -133,21 +132,21 @@ export class CacheFill {
   }
 
   /** This is called again if the request is retried. */
-  head(head: ResponseHead, framing: BodyFraming, source: 'pool' | 'backup' | 'other'): void {
+  head(head: ResponseHead, framing: BodyFraming, isRegular: boolean): void {
     const { cache, key, pool, exchange } = this.#lookup;
     this.#drop();
-    if (source === 'other') return this.refuse('other-backend');
     const { status } = head;
-    if (source === 'pool') noteWithdrawal(this.#lookup, status);
-    const freshness = this.#judge(head, source === 'backup');
     const mark = isFailureStatus(status) ? MARK.failing : MARK.passing;
+    if (!isRegular) return this.refuse('other-backend', mark);
+    noteWithdrawal(this.#lookup, status);
+    const freshness = this.#judge(head);
     if (typeof freshness === 'string') {
-      if (source === 'pool' && describesPage(status)) this.#removeReplaced();
+      if (describesPage(status)) this.#removeReplaced();
       return this.refuse(freshness, freshness === 'status' && answersCondition(status) ? MARK.none : mark);
     }
-    // An error or a backup's apology must not replace the page.
+    // An error must not replace the page.
     const isError = status >= 400 && !(describesPage(status) && key.audience === AUDIENCE.anonymous);
-    if (this.#stale !== null && (source === 'backup' || isError)) return this.refuse('failed', mark);
+    if (this.#stale !== null && isError) return this.refuse('failed', mark);
     // In HTTP/1.1, such a body ends with its connection, and so does one that was cut off.
     if (isStreaming(head) || (framing === 'close' && pool.spec.upstream.protocol === 'http1'))
       return this.refuse('incomplete');
@@ -182,7 +181,7 @@ export class CacheFill {
   }
 
   /** Takes a 304 for the validated entry, and returns that entry with the new fields (RFC 9111 §4.3.4). */
-  confirm(head: ResponseHead, old: Entry): Entry {
+  confirm(head: ResponseHead, old: Entry, isRegular: boolean): Entry {
     // These describe the stored bytes, and a server that compresses may name the other encoding in a 304.
     const updates = head.fields.filter(
       (field) => field.id !== FIELD.contentLength && !['etag', 'content-encoding'].some((name) => field.isNamed(name)),
@@ -194,9 +193,10 @@ export class CacheFill {
       old.body.length,
     );
     merged.connectionNames = head.connectionNames;
-    const freshness = this.#judge(merged, false);
+    const freshness = this.#judge(merged);
     const entry = new Entry(this.#describe(merged, typeof freshness === 'string' ? old.stored : freshness), old.body);
-    if (typeof freshness === 'string') {
+    if (!isRegular) this.refuse('other-backend');
+    else if (typeof freshness === 'string') {
       this.#removeReplaced();
       this.refuse(freshness);
     } else this.#put(entry);
@@ -204,7 +204,7 @@ export class CacheFill {
   }
 
   /** Every response passes this check before it is stored, whether or not it is sent to a client. */
-  #judge(head: ResponseHead, isFromBackup: boolean): Freshness | Miss {
+  #judge(head: ResponseHead): Freshness | Miss {
     const { exchange, key, config } = this.#lookup;
     const session = this.#sessionHeader();
     const { drop, add } = routeEdits((exchange.route as RouteTable).spec).response;
@@ -213,7 +213,6 @@ export class CacheFill {
     return judge(head, edited, {
       audience: key.audience,
       config,
-      isFromBackup,
       startsSession: head.fields.some(
         (field) => field.isNamed('set-cookie') || field.isNamed('set-cookie2') || field.foldsTo(session),
       ),
@@ -278,7 +277,8 @@ export class CacheFill {
     const { cache, key, exchange } = this.#lookup;
     const { stored } = entry;
     const purges = exchange.engine.context.table().cachePurges;
-    // It must not replace a response that was requested after the purge or the withdrawal.
+    // If the page was purged, withdrawn or expired during this fetch, the response is outdated. Storing it could
+    // overwrite a newer one that another request has fetched since.
     if (cache.isGone(entry, purges) || entry.expiredAt !== null) return this.refuse('incomplete', MARK.none);
     if (!cache.put(entry)) return this.refuse('too-large');
     this.event = 'stored';

@@ -5,7 +5,7 @@ import type { OutgoingRequest, ResponseHead } from '../../message/head.ts';
 import { withoutFields } from '../../message/select-fields.ts';
 import type { RouteTable } from '../../routing/table.ts';
 import { outcomeOf, outcomeOfStatus } from '../../upstream/ending.ts';
-import { CacheFill, type Lookup, sourceOf, validatorsOf } from './cache-fill.ts';
+import { CacheFill, isRegularBackend, type Lookup, validatorsOf } from './cache-fill.ts';
 import { countFetch } from '../reporting/evidence.ts';
 import { sampleFetch } from '../reporting/sampled-request.ts';
 import { backendHead } from '../forward.ts';
@@ -46,8 +46,9 @@ export function refresh(lookup: Lookup, hash: number, stale: Entry): void {
       ({ status } = head);
       count(outcomeOfStatus(status));
       countResponse(outcomeOfStatus(status), status, backend);
-      if (head.status === 304 && fill.validated !== null) return void fill.confirm(head, fill.validated);
-      fill.head(head, framing, sourceOf(pool, backend));
+      const isRegular = isRegularBackend(pool, backend);
+      if (head.status === 304 && fill.validated !== null) return void fill.confirm(head, fill.validated, isRegular);
+      fill.head(head, framing, isRegular);
       if (!fill.isStoring && head.contentLength !== 0) queueMicrotask(() => stop.abort());
     },
     content: (buffer, start, end) => fill.content(buffer, start, end),

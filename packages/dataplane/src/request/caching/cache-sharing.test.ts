@@ -80,6 +80,31 @@ it.each([
   expect((await site.get('/', request)).text).toBe('3');
 });
 
+it('forbids a browser to store the anonymous page that a member gets in place of an error', async () => {
+  const site = await startCachedSite(numbered({ ...FRESH, 'cdn-cache-control': 'max-age=60' }));
+  await site.get();
+  site.backend.handler = numbered({}, 500);
+  const { text, headers } = await site.get('/', MEMBER);
+  expect([text, headers['cache-control'], headers['cdn-cache-control']]).toEqual(['1', 'no-store', undefined]);
+  await site.skip(61_000);
+  expect((await site.get()).headers['cache-control']).toBe('max-age=60');
+});
+
+it.each([200, 404])("does not store a backup's %i that has a lifetime", async (status) => {
+  const site = await startCachedSite(numbered(PUBLIC, status));
+  site.demote();
+  expect([statusOf(await site.get()), (await site.get()).text]).toEqual(['fwd=miss; detail=other-backend', '2']);
+});
+
+it("does not renew a page with a backup's 304", async () => {
+  const site = await startCachedSite(numbered({ ...FRESH, etag: '"1"' }));
+  await site.get();
+  await site.skip(61_000);
+  site.demote();
+  site.backend.handler = numbered(FRESH, 304);
+  expect([(await site.get()).text, (await site.get()).text, site.seen.length]).toEqual(['1', '1', 3]);
+});
+
 it('serves the page of an anonymous visitor to a member, and never refreshes it with her request', async () => {
   const site = await startCachedSite(numbered({ 'cache-control': 's-maxage=60, stale-while-revalidate=600' }));
   await site.get();

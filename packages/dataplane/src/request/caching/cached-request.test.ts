@@ -228,7 +228,8 @@ describe('a stale response', () => {
 
   it.each([
     ['a 404', 404, {}, 502],
-    ['a 404 for HEAD', 404, { method: 'HEAD' }, 502],
+    ['a 404 for HEAD', 404, { method: 'HEAD' }, 200],
+    ['a 405 for HEAD', 405, { method: 'HEAD' }, 200],
     ['a 404 to a visitor with a cookie', 404, { headers: { cookie: 'a=1' } }, 200],
     ['a DELETE', 204, { method: 'DELETE' }, 200],
     ['a redirect to a login', 302, {}, 502],

@@ -16,7 +16,7 @@ import {
   staleIfErrorMs,
 } from '../../cache/policy.ts';
 import { hashOf, type ResponseCache } from '../../cache/response-cache.ts';
-import { cacheStatus, hitHead, servedPart, statusFields } from '../../cache/stored-head.ts';
+import { cacheStatus, hitHead, servedPart, statusFields, withNoStore } from '../../cache/stored-head.ts';
 import { readConditions } from '../../message/conditions.ts';
 import { type Field, NO_FIELDS } from '../../message/field.ts';
 import { type OutgoingRequest, ResponseHead } from '../../message/head.ts';
@@ -27,10 +27,9 @@ import {
   CacheFill,
   cacheNowMs,
   isFailureStatus,
+  isRegularBackend,
   locationOf,
   type Lookup,
-  noteWithdrawal,
-  sourceOf,
   urlHashOf,
 } from './cache-fill.ts';
 import type { CacheHooks } from './cache-hooks.ts';
@@ -67,7 +66,7 @@ type Phase =
   | { readonly name: 'waiting'; readonly sinceMs: number }
   | { readonly name: 'fetching'; readonly fill: CacheFill }
   /** The backend has sent a 304. The client gets its response once that connection is free again. */
-  | { readonly name: 'confirmed'; readonly fill: CacheFill; readonly head: ResponseHead }
+  | { readonly name: 'confirmed'; readonly fill: CacheFill; readonly head: ResponseHead; readonly isRegular: boolean }
   /** The client gets a stored response, after its own fetch if it has a `fill`. */
   | {
       readonly name: 'served';
@@ -148,7 +147,8 @@ export class CachedRequest implements CacheHooks {
     lookup.found = found;
     lookup.isKnown = first !== null;
     const mark = cache.marks.get(this.#hash, nowMs);
-    // The response to a personal request will again have no lifetime, and could not be stored.
+    // A response to a request with cookies or credentials is stored only if it has a lifetime. If the stored page has
+    // none, the next response is unlikely to have one, so such a request does not try to refresh the page.
     const isPersonalFile = key.audience !== AUDIENCE.anonymous && entry !== null && !hasLifetime(entry.stored);
     const canFill = (this.#canFill = mayFill(key.audience, config) && !isPersonalFile);
     const isRefreshable = entry !== null && Math.max(0, staleMs) < entry.stored.whileRevalidateMs;
@@ -211,17 +211,14 @@ export class CachedRequest implements CacheHooks {
     const [exchange, fill, lookup] = [this.#exchange, this.#fill, this.#lookup];
     if (!SAFE_METHODS.has(exchange.method) && head.status < 400) expireWritten(exchange, head, this.#config);
     if (lookup === null) return false;
-    const source = exchange.selector.detouredFrom === null ? sourceOf(this.#pool, exchange.backend) : 'other';
-    if (fill === null) {
-      if (source === 'pool') noteWithdrawal(lookup, head.status);
-      return isFailureStatus(head.status) && this.serveInsteadOfError();
-    }
+    if (fill === null) return isFailureStatus(head.status) && this.serveInsteadOfError();
+    const isRegular = exchange.selector.detouredFrom === null && isRegularBackend(this.#pool, exchange.backend);
     const isConfirmed = head.status === 304 && fill.validated !== null;
     // A retry may follow a 304 whose stream was reset.
-    this.#phase = isConfirmed ? { name: 'confirmed', fill, head } : { name: 'fetching', fill };
+    this.#phase = isConfirmed ? { name: 'confirmed', fill, head, isRegular } : { name: 'fetching', fill };
     if (isConfirmed) return true;
     if (isFailureStatus(head.status) && this.serveInsteadOfError()) return true;
-    fill.head(head, framing, source);
+    fill.head(head, framing, isRegular);
     return false;
   }
 
@@ -248,9 +245,9 @@ export class CachedRequest implements CacheHooks {
 
   serveConfirmed(): void {
     if (this.#phase.name !== 'confirmed') return;
-    const { head, fill } = this.#phase;
+    const { head, fill, isRegular } = this.#phase;
     const own = head.fields.filter((field) => field.isNamed('set-cookie') || field.id === FIELD.requestId);
-    this.#serve(fill.confirm(head, fill.validated as Entry), 'revalidated', own);
+    this.#serve(fill.confirm(head, fill.validated as Entry, isRegular), 'revalidated', own);
   }
 
   serveInsteadOfError(): boolean {
@@ -275,7 +272,9 @@ export class CachedRequest implements CacheHooks {
     const { exchange, cache, key, config } = lookup;
     if (!mayReplaceError(entry.stored, key.audience, config)) return null;
     if (cache.isGone(entry, exchange.engine.context.table().cachePurges)) return null;
-    return sinceExpiryMs(lookup, entry) < staleIfErrorMs(entry.stored, config) ? entry : null;
+    if (sinceExpiryMs(lookup, entry) >= staleIfErrorMs(entry.stored, config)) return null;
+    // A browser must not keep the anonymous page in place of the visitor's own once the backend has recovered.
+    return mayServe(entry.stored, key.audience, config) ? entry : withNoStore(entry);
   }
 
   #serve(entry: Entry, event: CacheEvent, added = NO_FIELDS): void {
