@@ -222,8 +222,7 @@ describe.each([KINDS[0], KINDS[1]])('the HTTP sessions by $type', (kind) => {
     site.set({ peer: down(5_000, true) });
     expect(await visit()).toBe('peer');
     site.skip(12_000);
-    // Negative times are after the peer's first connection: the home has failed 2 s later, and the peer is up after 12 s.
-    site.set({ home: down(-2_000), peer: back(5_000, -12_000) });
+    site.set({ home: down(10_000), peer: back(17_000, 0) });
     expect(await site.visitAtOnce()).toBe('peer');
   });
 

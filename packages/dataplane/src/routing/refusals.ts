@@ -8,7 +8,7 @@ export class Refusals {
   sinceMs = -Infinity;
   /** The end of the period. Until a connection succeeds, it is assumed to be shortly after the last refusal. */
   untilMs = -Infinity;
-  /** When the backend accepted its first connection while it was marked down for refusing its health checks. */
+  /** When the backend first accepted a connection or responded while it was marked down for refusing its health checks. */
   returnedMs = -Infinity;
   #isOver = true;
   #hasReturned = false;
@@ -20,9 +20,13 @@ export class Refusals {
     this.#isOver = this.#hasReturned = false;
   }
 
-  connected(nowMs: number, isMarkedRefusing = false): void {
+  /** Notes that the backend works. A response does not end the refusals, because its connection may be older than they are. */
+  served(nowMs: number, isMarkedRefusing: boolean): void {
     if (isMarkedRefusing && !this.#hasReturned) this.returnedMs = nowMs;
     this.#hasReturned = isMarkedRefusing;
+  }
+
+  connected(nowMs: number): void {
     this.untilMs = Math.min(this.untilMs, nowMs);
     this.#isOver = true;
   }

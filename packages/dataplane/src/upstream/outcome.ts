@@ -74,9 +74,12 @@ export function recordOutcome(
   if (backend === null || status >= 500) return;
   const { runtime } = backend;
   const { suspicion, penalty, errors } = effectsOf(outcome, details);
+  const isConnected = outcome === 'connected' || outcome === 'stream-connected';
   if (outcome === 'upstream-connect-failure') runtime.refusals.refused(context.nowMs());
-  else if (outcome === 'connected' || outcome === 'stream-connected')
-    runtime.refusals.connected(context.nowMs(), backend.spec.lastDown?.mayBeRestarting);
+  else if (isConnected) runtime.refusals.connected(context.nowMs());
+  const { lastDown } = backend.spec;
+  if (lastDown !== undefined && (isConnected || penalty === 'clear'))
+    runtime.refusals.served(context.nowMs(), lastDown.mayBeRestarting);
   if (suspicion === 'clear') runtime.suspectUntilMs = 0;
   else if (suspicion === 'add') runtime.suspectUntilMs = context.nowMs() + (details?.suspectMs ?? SUSPECT_MS);
   if (penalty === 'clear') runtime.record.responded();
