@@ -5,3 +5,4 @@ export { acceptAdvice, type ProbeOptions, withProbeOptions } from './probe-optio
 export { inChunks, Prober } from './prober.ts';
 export { describeWorsePaths } from './shift-paths.ts';
 export { probeShift } from './shift-probes.ts';
+export { storedReason } from './stored-reason.ts';

@@ -32,8 +32,10 @@ export async function describeWorsePaths(
   traffic.renew(to, 0);
   traffic.add(await read(from, Infinity), 0);
   traffic.add(await read(to, tookMs), tookMs);
-  const found = inspect(traffic, { lastOld: null, nowMs: tookMs })
-    .filter(({ strength }) => strength === 'likely' || strength === 'certain')
+  // The responses arrive as one sample, so a finding that needs time, such as denied members, is never more than possible.
+  const all = inspect(traffic, { lastOld: null, nowMs: tookMs });
+  const strong = all.filter(({ strength }) => strength === 'likely' || strength === 'certain');
+  const found = (strong.length > 0 ? strong : all.filter(({ isRepeated }) => isRepeated))
     .filter(({ page, text, reason }) => page !== undefined || text !== reason)
     .slice(0, LINES_MAX_COUNT);
   if (found.length === 0) return [];

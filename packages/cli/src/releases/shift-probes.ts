@@ -8,6 +8,7 @@ import { judgeProbes, type ProbeVerdict } from './app-probes.ts';
 import * as pages from './pages.ts';
 import { acceptAdvice, type ProbeOptions } from './probe-options.ts';
 import { inChunks, Prober } from './prober.ts';
+import { storedReason } from './stored-reason.ts';
 
 const NEW_SERVERS_MAX_COUNT = 8;
 const OLD_SERVERS_COUNT = 2;
@@ -15,7 +16,6 @@ const OLD_SERVERS_COUNT = 2;
 const ROUNDS_COUNT = 3;
 const ROUND_PAUSE_MS = 1_000;
 const EVIDENCE_MAX_COUNT = 8;
-const REASON_MAX_CHARS = 500;
 
 interface Shift {
   readonly to: string;
@@ -127,7 +127,7 @@ async function refuse(
   worse: readonly { readonly text: string; readonly path: string }[],
 ): Promise<CliError> {
   const evidence = worse.map(({ text }) => text).slice(0, EVIDENCE_MAX_COUNT);
-  const reason = (evidence[0] ?? '').slice(0, REASON_MAX_CHARS).toWellFormed();
+  const reason = storedReason(evidence[0] ?? '', [from, to]);
   await client.call('POST /v1/deployments', { body: { pool: to, refusedShift: { from, reason } } });
   const lines = [
     `pool ${to} ${predicate}, so nothing was shifted:`,

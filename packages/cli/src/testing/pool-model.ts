@@ -20,6 +20,7 @@ export interface ModelBackend extends Pick<BackendHealth, 'failure'> {
 type ReleaseRow = Omit<BackendRelease, 'backend'>;
 
 interface Body extends Partial<Omit<ReleaseRow, 'hold'>> {
+  readonly reason?: string;
   readonly hold?: ReleaseRow['hold'] | null;
   readonly pools?: readonly string[];
   readonly status?: string;
@@ -39,6 +40,8 @@ export class PoolModel {
   readonly releases = new Map<string, ReleaseRow>();
   /** The status of each deployment in the log. The index is its ID. */
   readonly deployments: string[] = [];
+  /** The stored reason of each deployment that has ended. */
+  readonly reasons: string[] = [];
   client!: ApiClient;
   /** A witness sends no probes. */
   hasProbes = true;
@@ -177,8 +180,9 @@ export class PoolModel {
     return { id: deployment };
   }
 
-  #end(id: number, { status = '' }: Body): object {
+  #end(id: number, { status = '', reason = '' }: Body): object {
     this.deployments[id] = status;
+    this.reasons.push(reason);
     for (const [target, { deployment, hold }] of status === 'deployed' ? this.releases : [])
       if (deployment === id && hold === undefined) this.releases.delete(target);
     return { id };

@@ -9,6 +9,7 @@ import {
   type ResponseGroups,
   type ResponseRow,
   ResponseTable,
+  twinGroup,
   widerGroups,
 } from '../responses/index.ts';
 
@@ -54,7 +55,8 @@ export class Baseline {
    */
   spread(group: string, counts: Counts): [group: string, counts: Counts][] {
     this.#refresh();
-    const normal = group === UNGROUPED ? (['hang'] as const) : (this.#normal.get(group) ?? []);
+    const known = this.#normal.get(group) ?? this.#normal.get(twinGroup(group)) ?? [];
+    const normal = group === UNGROUPED ? (['hang'] as const) : known;
     const passed = normal.length > 0 ? withoutClasses(counts, normal) : counts;
     return [[group, counts], ...[...widerGroups(group), ALL].map((wider): [string, Counts] => [wider, passed])];
   }

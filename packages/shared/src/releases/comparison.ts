@@ -154,12 +154,13 @@ function narrowest(findings: readonly Finding[]): Finding[] {
  * it names only the method, as texts in the replicated log and in notifications must.
  */
 export function describeFinding(finding: Finding, { target, previous, showsPath }: Wording): string {
-  const { group, result, bad, total, before, leftOut } = finding;
+  const { group, result, before, actual } = finding;
+  const { bad, total, leftOutCount } = actual;
   const { method, level } = parseGroup(group);
   const name = showsPath || level === 'method' || level === 'scripts' ? group : `${method} of one ${level}`;
   const counts = `${Math.round(Math.min(bad, total))} of ${Math.round(total)} requests`;
   const had = before.total === 0 ? 'no requests' : `${Math.round(before.bad)} of ${Math.round(before.total)}`;
-  const note = leftOut === null ? '' : ', counting the worst client once';
+  const note = leftOutCount > 1 ? `, ${Math.round(leftOutCount)} of them from one client` : '';
   const prefix = group === ALL || group === UNGROUPED ? '' : `${name}: `;
   return `${prefix}${counts}${target && ` to ${target}`} ${BAD_RESULTS[result].text}${note}; ${previous} had ${had}`;
 }

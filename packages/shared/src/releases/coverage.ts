@@ -1,5 +1,5 @@
 /** Which requests of the previous release the new one has had. */
-import { isScriptPath, parseGroup } from '../responses/index.ts';
+import { isScriptPath, parseGroup, twinGroup } from '../responses/index.ts';
 import { ALL } from './baseline.ts';
 import type { Comparison } from './comparison.ts';
 import { isCommon } from './worse.ts';
@@ -30,7 +30,9 @@ function named(groups: readonly string[]): string {
 export function describeCoverage(comparison: Comparison): Record<'compared' | 'gone' | 'untried', string> {
   const paths = workingGroups(comparison, 1).filter((group) => parseGroup(group).level === 'path');
   const lists = Object.groupBy(paths, (group) => {
-    const { total, missing, moved } = comparison.after.sum(group);
+    // Guests who have got a cookie request the same page with a login. A guest says nothing about members, though.
+    const isOwn = comparison.after.groups.has(group) || parseGroup(group).hasLogin;
+    const { total, missing, moved } = comparison.after.sum(isOwn ? group : twinGroup(group));
     return total === 0 ? 'untried' : missing + moved >= total ? 'gone' : 'compared';
   });
   return { compared: named(lists.compared ?? []), gone: named(lists.gone ?? []), untried: named(lists.untried ?? []) };

@@ -20,6 +20,8 @@ export interface Sample extends Share {
 
 export interface Rise extends Share {
   readonly observations: number;
+  /** The time of the period's first sample. */
+  readonly startMs: number;
   /** The times of the first and the last bad response. */
   readonly firstMs: number;
   readonly lastMs: number;
@@ -29,15 +31,6 @@ export interface Rise extends Share {
   readonly recent: Share;
   readonly latest: Share;
   readonly earlier: Share;
-}
-
-/** Returns the named client with the most such responses. */
-export function worstClientOf(points: readonly Point[], result: Counted): string | null {
-  const totals = new Map<string, number>();
-  for (const { byClient } of points)
-    for (const [client, counts] of byClient) totals.set(client, (totals.get(client) ?? 0) + counts[result]);
-  const [worst, count] = totals.entries().reduce((a, b) => (b[1] > a[1] ? b : a), ['', 0]);
-  return count > 1 ? worst : null;
 }
 
 /** The client that is left out keeps one bad response, which can raise a doubt but never decide it. */
@@ -75,7 +68,8 @@ export function findRise(samples: readonly Sample[], limit: number, nowMs: numbe
   const latest = latestOf(period, sinceMs, LATEST_EXPECTED_COUNT / ratioOf(latestOf(during, -Infinity, 0)));
   const earlier = { bad: best.bad - latest.bad, total: best.total - latest.total };
   const chanceFactor = best.at > 0 ? PICKED_FACTOR : 1;
-  return { ...best, firstMs, lastMs, chanceFactor, latest, earlier, recent: latestOf(period, sinceMs, 0) };
+  const startMs = period[0]?.atMs ?? firstMs;
+  return { ...best, startMs, firstMs, lastMs, chanceFactor, latest, earlier, recent: latestOf(period, sinceMs, 0) };
 }
 
 /** Sums the samples since some time, and earlier ones until there are enough requests. */

@@ -23,7 +23,7 @@ export interface Point {
   /** How many independent observations the period can contain. */
   readonly burstsCount: number;
   readonly counts: ResponseCounts;
-  /** The part of `counts` that belongs to some of the clients with bad responses. */
+  /** The part of `counts` that belongs to some named clients, preferably those with bad responses. */
   readonly byClient: Map<string, ResponseCounts>;
 }
 
@@ -32,8 +32,6 @@ export class Timeline {
   /** The sum of the points of each group. */
   readonly totals = new Map<string, ResponseCounts>();
   readonly #baseline: Baseline;
-  /** The first two clients that have had a response that is not bad. */
-  readonly #served = new Set<string>();
   #lastMs: number | undefined;
 
   constructor(baseline: Baseline) {
@@ -46,13 +44,12 @@ export class Timeline {
     this.#lastMs = atMs;
     for (const [client, narrowest, added] of rows) {
       const own = addResponses(noResponses(), added);
-      if (this.#served.size < 2 && (own.success > 0 || own.total > badResponsesIn(own))) this.#served.add(client);
       for (const [group, counts] of this.#baseline.spread(narrowest, own)) {
         const point = this.#pointOf(group, atMs, burstsCount);
         if (point === null) continue;
         addResponses(point.counts, counts);
         addResponses(this.totals.getOrInsertComputed(group, noResponses), counts);
-        if (client !== '' && badResponsesIn(counts) > 0) addClient(point, client, counts);
+        if (client !== '') addClient(point, client, counts);
       }
     }
   }
@@ -65,11 +62,6 @@ export class Timeline {
     for (const point of this.groups.get(group) ?? [])
       if (point.atMs >= sinceMs && point.atMs <= untilMs) addResponses(sum, without(point, leftOut));
     return sum;
-  }
-
-  /** Whether any other client has had a response that is not bad. */
-  servesOthersThan(client: string): boolean {
-    return this.#served.size > Number(this.#served.has(client));
   }
 
   #pointOf(group: string, atMs: number, burstsCount: number): Point | null {

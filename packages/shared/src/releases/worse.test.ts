@@ -109,6 +109,7 @@ it.each<[string, Extra, Extra]>([
   ['has removed a rare page', every(3, { 'GET /promo missing': 1 }), PROMO],
   ['has renamed its images', RENAMED, always({ 'GET /b/* borrowed': 1, 'GET /a/* success': 4 })],
   ['gets its scripts from the old server', always({ 'GET /assets/*.js borrowed': 4 }), SCRIPTS],
+  ['sets a cookie, and has long polls', always({ 'GET /poll with login hang+success': 9 }), POLLS],
   ['refuses a scanner', always({ 'GET /xmlrpc.php refused@bot': 20 }), NOTHING],
   ['gets all the errors of a bot', always({ 'GET /cgi-bin/x error@bot': 4 }), NOTHING],
   ['is slow at first', (tick) => ({ [`GET /promo ${tick < 10 ? 'hang' : 'success'}`]: 1 }), PROMO],
@@ -125,8 +126,47 @@ it('watches longer after a single error, and then names it, but not in the text 
   ]);
 });
 
-it('continues with a stale tab, and with a scanner that hides nothing', () => {
-  const tab = always({ 'GET /poll with login denied@tab': 1 });
+it.each<[string, string, RegExp]>([
+  ['GET /v1/orders with login', 'denied', /^4xx .v1.orders a/],
+  ['GET /v1/orders', 'missing', /^4xx .v1.orders a/],
+  ['POST /webhooks/payment', 'hang+success', /^hanging .webhooks.payment a/],
+  ['POST /webhooks/payment', 'error', /^errors .webhooks.payment a/],
+])('stops a release that gives the only caller of %s a %s, although other pages are served', (group, bad, expected) => {
+  const own: Extra = (tick) => ({ [`${group} ${tick < 4 ? 'success' : bad}@caller`]: 3 });
+  expect(deploy(own, always({ [`${group} success`]: 3 })).result).toMatch(expected);
+});
+
+it.each<[string, Extra, Extra]>([
+  ['a scanner before any form is sent', always({ 'POST /xmlrpc.php refused@bot': 5 }), FORM],
+  ['a bot that guesses passwords', always({ 'POST /login denied@bot': 9, 'POST /login redirect': 1 }), LOGINS],
+])('continues with a release that refuses %s', (_, own, old) => {
+  expect(deploy(own, old).result).toMatch(/^continue/);
+});
+
+it('does not compare the guests who are sent to the login with members', () => {
+  const { pool } = deploy(always({ 'GET /account redirect': 2 }), ACCOUNT);
+  expect(pool.findings().filter(({ text }) => text.startsWith('GET /account'))).toEqual([]);
+});
+
+it('reports the real numbers if a client counts only once', () => {
+  const { pool } = deploy(
+    every(2, { 'GET /promo error@bot': 4, 'GET /promo error': 2, 'GET /promo success': 1 }),
+    PROMO,
+  );
+  const [, bad, total, own] = /(\d+) of (\d+) requests to a failed, (\d+) of them/.exec(pool.findings()[0]!.text)!;
+  expect([Number(bad) / Number(total), Number(own) / Number(total)]).toEqual([6 / 7, 4 / 7]);
+});
+
+it.each<[string, Extra]>([
+  ['no visitor', PROMO],
+  ['one visitor', (tick) => ({ ...PROMO(tick), ...once({ 'GET /promo with login success': 1 })(tick) })],
+])('stops a release that sets a cookie and has lost its pages, if %s had a login before', (_, old) => {
+  const lost = always({ 'GET /promo with login missing': 7, 'GET / with login success': 3 });
+  expect(deploy(lost, old).result).toMatch(/^4xx .promo a/);
+});
+
+it('continues with a stale tab among others, and with a scanner that hides nothing', () => {
+  const tab = always({ 'GET /poll with login denied@tab': 1, 'GET /poll with login success': 1 });
   expect(deploy(tab, always({ 'GET /poll with login success': 1 })).result).toMatch(/^continue/);
   const scan = { 'GET /wp-admin missing@bot': 30 };
   const lost = always({ ...scan, 'GET /promo missing': 3 });
@@ -227,4 +267,10 @@ it('names what was compared, what is gone, and what nobody has requested', () =>
   const old = every(10, { 'GET /promo success': 2, 'GET /cart success': 1, 'GET /*.js success': 1 });
   const { comparison } = deploy(every(10, { 'GET /promo missing': 1 }), old).pool.traffic;
   expect(describeCoverage(comparison)).toEqual({ compared: 'GET /', gone: 'GET /promo', untried: 'GET /cart' });
+});
+
+it('does not call a page untried if its guests have got a cookie', () => {
+  const old = always({ 'GET /about success': 1, 'GET /account with login success': 1 });
+  const own = always({ 'GET /about with login success': 1, 'GET /account redirect': 1 });
+  expect(describeCoverage(deploy(own, old).pool.traffic.comparison).untried).toBe('GET /account with login');
 });

@@ -11,10 +11,18 @@ import {
   RISE_MS,
   TREND_MIN_COUNT,
 } from '../harm-rule.ts';
-import { noResponses, parseGroup, type ResponseClass, type ResponseCounts } from '../responses/index.ts';
+import {
+  addResponses,
+  noResponses,
+  parseGroup,
+  type ResponseClass,
+  type ResponseCounts,
+  twinGroup,
+} from '../responses/index.ts';
 import { ALL, type Baseline, UNGROUPED } from './baseline.ts';
 import { chanceAbove, chanceBeyond, ratioOf, scaled, type Share } from './chance.ts';
-import { findRise, type Rise, samplesOf, worstClientOf } from './rise.ts';
+import { leftOutOf } from './left-out.ts';
+import { findRise, type Rise, samplesOf } from './rise.ts';
 import type { Point, Timeline } from './timeline.ts';
 
 /** `borrowed` stands for files that only the previous release has. */
@@ -70,8 +78,8 @@ export interface Worse extends Share {
   readonly sinceMs: number;
   /** Most of all requests are affected. */
   readonly isOutage: boolean;
-  /** A client that has had many such responses, and counts only once. */
-  readonly leftOut: string | null;
+  /** The real numbers. In `bad` and `total`, one client may count only once, although it has had `leftOutCount`. */
+  readonly actual: Share & { readonly leftOutCount: number };
 }
 
 export interface Circumstances {
@@ -99,6 +107,7 @@ interface Suspect extends Releases, Circumstances {
 }
 
 const isFailure = (result: BadResult): boolean => result === 'error' || result === 'hang';
+const dependsOnLogin = (result: BadResult): boolean => result === 'redirect' || result === 'denied';
 const is4xx = (result: BadResult): boolean => ['denied', 'refused', 'missing', 'borrowed'].includes(result);
 const shareOf = (counts: Readonly<ResponseCounts>, result: BadResult): Share => ({
   bad: counts[result],
@@ -118,8 +127,7 @@ export function looksWorse(share: Share, before: Share, floor?: number): boolean
 }
 
 /** A restart logs out the members whose sessions were in the memory of that server. */
-const mayBeLogout = ({ group, result }: Suspect): boolean =>
-  (result === 'redirect' || result === 'denied') && parseGroup(group).hasLogin;
+const mayBeLogout = ({ group, result }: Suspect): boolean => dependsOnLogin(result) && parseGroup(group).hasLogin;
 
 export function isCommon({ groups }: Baseline, group: string): boolean {
   const totalOf = (name: string): number => groups.get(name)?.total ?? 0;
@@ -130,7 +138,6 @@ export function findWorse(releases: Releases, circumstances: Circumstances): Wor
   const found: Worse[] = [];
   const common = { ...releases, ...circumstances };
   for (const [group, counts] of releases.after.totals) {
-    if (group !== ALL && !releases.before.groups.has(group)) continue;
     for (const result of BAD_RESULTS) {
       if (counts[result] === 0 || !countsIn(group, result)) continue;
       const worse = evaluate({ group, result, ...common });
@@ -148,19 +155,30 @@ function countsIn(group: string, result: BadResult): boolean {
   return result === 'moved' || result === 'borrowed' ? level === 'method' : true;
 }
 
+/**
+ * Returns what a group is compared with. A release that begins to set a cookie moves all visitors into the groups with a
+ * login, so a group with little history borrows that of its twin. But guests may be turned away where members are not.
+ */
+function previousOf({ before: { groups }, group, result }: Suspect): Readonly<ResponseCounts> | undefined {
+  const [own, twin] = [groups.get(group), groups.get(twinGroup(group))];
+  if (group === ALL) return own ?? noResponses();
+  if (dependsOnLogin(result)) return own ?? (parseGroup(group).hasLogin ? twin : undefined);
+  if (twin === undefined || (own?.total ?? 0) >= EVIDENCE_MIN_COUNT) return own;
+  return addResponses({ ...twin }, own ?? {});
+}
+
 function evaluate(suspect: Suspect): Worse | null {
   const { group, result, after, max4xxRatio, nowMs } = suspect;
-  const previous = suspect.before.groups.get(group) ?? noResponses();
+  const previous = previousOf(suspect);
+  if (previous === undefined) return null;
   const before = shareOf(previous, result);
   const isUnknown = group === ALL && result === 'error' && before.total < EVIDENCE_MIN_COUNT;
   const ownFloor = result === 'missing' ? max4xxRatio : result === 'error' ? suspect.errorFloor : undefined;
   const floor = ownFloor ?? FLOORS[result];
   const limit = isUnknown ? errorLimitOf(before, floor) : Math.max(floor, ratioOf(withNoise(before)));
 
-  const points = pointsOf(suspect);
-  const worst = worstClientOf(points, result);
-  const leftOut = worst !== null && after.servesOthersThan(worst) ? worst : null;
-  const rise = findRise(samplesOf(points, result, leftOut), limit, nowMs);
+  const leftOut = leftOutOf(suspect);
+  const rise = findRise(samplesOf(pointsOf(suspect), result, leftOut), limit, nowMs);
   if (rise === null || ratioOf(rise.latest) <= limit || isExplained(suspect, rise)) return null;
   if (mayBeLogout(suspect) && isFading(rise)) return null;
 
@@ -186,7 +204,10 @@ function evaluate(suspect: Suspect): Worse | null {
   const isOutage = rise.bad > OUTAGE_RATIO * all.total && (result === 'error' || all.success === 0);
   const strength = strengthOf(suspect, rise, { chance, limit, neverWorks, isOutage });
   const { bad, total, observations, firstMs: sinceMs } = rise;
-  return { group, result, strength, bad, total, before, observations, sinceMs, isOutage, leftOut };
+  const real = leftOut === null ? { bad, total } : shareOf(after.sum(group, rise.startMs), result);
+  const leftOutCount = leftOut === null ? 0 : real.bad - after.sum(group, rise.startMs, leftOut)[result];
+  const actual = { ...real, leftOutCount };
+  return { group, result, strength, bad, total, before, observations, sinceMs, isOutage, actual };
 }
 
 function looksHigher(share: Share, references: readonly Share[], limit: number): boolean {

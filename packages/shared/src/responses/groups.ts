@@ -70,6 +70,12 @@ export function widerGroups(group: string): string[] {
   return [...between, ''].map((wider) => nameOf(method, wider, hasLogin));
 }
 
+/** Returns the group of the same requests with a login if this one is without, and the other way around. */
+export function twinGroup(group: string): string {
+  const { method, path, hasLogin } = parseGroup(group);
+  return nameOf(method, path, !hasLogin);
+}
+
 function levelOf(path: string): GroupLevel {
   if (path === '') return 'method';
   if (path === SCRIPTS) return 'scripts';

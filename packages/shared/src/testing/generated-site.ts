@@ -24,11 +24,13 @@ export const BROKEN_RELEASES = [
   'WebSockets are refused',
   'a script is missing',
   'a fifth of all requests fail',
+  'the only caller of an API is denied',
+  'a webhook with one caller hangs',
 ] as const;
 export type Release = (typeof SOUND_RELEASES)[number] | (typeof BROKEN_RELEASES)[number];
 
 export interface Visitor {
-  /** From 1 to 60,000. */
+  /** From 1 to 60,001. */
   readonly client: number;
   /** Any other cookie than that of the affinity, or null. */
   session: string | null;
@@ -73,6 +75,12 @@ const THINK_MS = 20_000;
 const MEMBER_RATIO = 0.33;
 const BURST = { ratio: 0.1, filesCount: 12 };
 const BOT = { client: 60_000, perSecond: 3, fromMs: 2_000, untilMs: 40_000 };
+/** These sites also have an endpoint that only one client calls, at this share of the rate of visits. */
+const CALLER = { client: 60_001, ratio: 0.2 };
+const LONE_ENDPOINTS: Partial<Record<Release, Omit<SiteRequest, 'visitor'>>> = {
+  'the only caller of an API is denied': { method: 'GET', path: '/v1/orders' },
+  'a webhook with one caller hangs': { method: 'POST', path: '/webhooks/payment' },
+};
 const OUTAGE_MS = 15_000;
 const COLD_MS = 1_500;
 const POLL_MS = 8_000;
@@ -125,7 +133,7 @@ export class GeneratedSite {
     this.#logins = later;
     const logins = due.map(({ visitor }): SiteRequest => ({ visitor, method: 'POST', path: '/login' }));
     while (this.#members.length < this.#membersCount) logins.push(this.#join(this.#members.length));
-    return [...visits, ...logins, ...this.#botRequests(nowMs, forMs)];
+    return [...visits, ...logins, ...this.#botRequests(nowMs, forMs), ...this.#callerRequests(forMs)];
   }
 
   /** Lets the visitor react, and returns the requests that follow at once. */
@@ -179,6 +187,8 @@ export class GeneratedSite {
       case '':
       case 'promo':
       case 'pricing':
+      case 'v1':
+      case 'webhooks':
         return { status: 200 };
       default:
         return this.random() < 0.03 ? { status: 404 } : { status: 200, files: this.#filesOfArticle(build) };
@@ -222,6 +232,10 @@ export class GeneratedSite {
         return when(path.startsWith('/assets/chunk-'), 404);
       case 'a fifth of all requests fail':
         return when(this.random() < 0.2, 500);
+      case 'the only caller of an API is denied':
+        return when(path === '/v1/orders', 401);
+      case 'a webhook with one caller hangs':
+        return path === '/webhooks/payment' ? { status: 200, delayMs: HUNG_MS } : null;
       case 'nothing changes':
       case 'a scanner arrives':
       case 'a bot provokes errors':
@@ -261,6 +275,15 @@ export class GeneratedSite {
       visitor: { client: BOT.client, session: null, pin: null },
       method: 'GET',
       path: isScanner ? `/scan/${this.#word()}.php` : '/search',
+    }));
+  }
+
+  #callerRequests(forMs: number): SiteRequest[] {
+    const endpoint = LONE_ENDPOINTS[this.release];
+    if (endpoint === undefined) return [];
+    return Array.from({ length: this.#poisson(CALLER.ratio * this.#visitsPerMs * forMs) }, () => ({
+      visitor: { client: CALLER.client, session: null, pin: null },
+      ...endpoint,
     }));
   }
 

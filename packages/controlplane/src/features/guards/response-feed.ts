@@ -36,7 +36,8 @@ export class ResponseFeed {
       this.#positions.set(id, response.position);
       return response.slices;
     } catch (error) {
-      // A node of 0.9.0 lacks this route. The series of its routes still show its errors.
+      // A node of 0.9.0 has no API for response counts by group. The guard still sees that node's errors, in the
+      // totals that it reports for each route.
       logFailure(log, error, 'cannot fetch the responses for a guard', { peer: id });
       return [];
     }

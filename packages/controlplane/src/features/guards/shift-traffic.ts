@@ -19,7 +19,7 @@ export class ShiftTraffic {
   readonly #node: NodeServices;
   readonly #pools: readonly string[];
   readonly #max4xxRatio: number | undefined;
-  /** Each pool stands for one backend. */
+  /** `PoolTraffic` compares old and new backends, so it gets each whole pool as one backend with the pool's name. */
   readonly #traffic: PoolTraffic;
   /** By `node/pool`. */
   readonly #cursors = new Map<string, string>();

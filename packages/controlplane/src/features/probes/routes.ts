@@ -10,7 +10,7 @@ import { backendKey, type ReadonlyState } from '../../state-machine/index.ts';
 import { existingApp, Holdings, planProbes, probedApps } from '../apps/index.ts';
 import { type Dispatcher, preferring } from './dispatcher.ts';
 
-/** A pool of the cluster can serve any number of apps. */
+/** Any number of apps can share a pool, so a request to probe one server runs the probes of at most this many apps. */
 const APPS_PER_SERVER_MAX_COUNT = 8;
 
 const here = Type.Optional(Type.Boolean({ description: 'Internal: do not pass the request on to another node.' }));

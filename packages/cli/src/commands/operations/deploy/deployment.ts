@@ -5,6 +5,7 @@ import { FLOTILLA } from '../../../invocation.ts';
 import { remark, warn } from '../../../output/index.ts';
 import { Deadline } from '../../../wait.ts';
 import { BackendControl } from '../backend-state.ts';
+import { storedReason } from '../../../releases/index.ts';
 import { type DeployContext, failure, Rejection, settleAll } from './context.ts';
 import { drain, shortageText } from './drain.ts';
 import { Examiner } from './examiner.ts';
@@ -60,7 +61,7 @@ export class Deployment {
       await deployment.#deploy(pools);
     } catch (error) {
       const isRejected = error instanceof Rejection;
-      const reason = isRejected ? error.reason : errorText(error);
+      const reason = storedReason(isRejected ? error.reason : errorText(error), pools);
       // The cluster ends the record itself once the lock has expired.
       await deployment
         .#end({ status: isRejected ? 'rejected' : 'unfinished', reason })

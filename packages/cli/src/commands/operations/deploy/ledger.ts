@@ -8,10 +8,6 @@ import type { Entry, Note, Outcome } from './ledger-types.ts';
 import { targetOfUsage } from './servers.ts';
 import { StoredMarkers } from './stored-markers.ts';
 
-const REASON_MAX_CHARS = 500;
-
-const shortReason = (text: string): string => text.slice(0, REASON_MAX_CHARS).toWellFormed();
-
 /** Records the start of a deployment, and returns its ledger. */
 export async function openLedger(
   client: ApiClient,
@@ -86,11 +82,11 @@ export class Ledger {
 
   /** After a success, the release of the `deployed` targets is the one that the next deployment compares with. */
   async end(outcome: Outcome, deployed: readonly string[]): Promise<void> {
-    const { servedPaths: _servedPaths, ...plain } = { ...outcome, reason: shortReason(outcome.reason) };
+    const { servedPaths: _servedPaths, ...plain } = outcome;
     const send = (body: Outcome) =>
       this.#client.call('POST /v1/deployments/:id/end', { params: { id: this.#id ?? 0 }, body, ...FAILOVER });
     // A node of 0.9.0 rejects `servedPaths`.
-    if ((await send({ ...outcome, ...plain }).catch(nullOn('BAD_REQUEST'))) === null) await send(plain);
+    if ((await send(outcome).catch(nullOn('BAD_REQUEST'))) === null) await send(plain);
     await this.#markers.end(outcome, deployed);
   }
 

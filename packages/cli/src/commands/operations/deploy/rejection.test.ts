@@ -13,6 +13,14 @@ describe('probes', () => {
     expect(await deploy(model, { command, accept: ['/'] })).toMatchObject({ error: null, after: '' });
   });
 
+  it('shows the URL of a failed page, but stores neither its path nor its query', async () => {
+    const model = await PoolModel.start('web/a web/b');
+    const { error } = await deploy(model, { command: breakPages, probe: ['/share/TOKEN?key=TOKEN'] });
+    expect(error).toContain('/share/TOKEN?key=TOKEN');
+    expect(model.reasons).toEqual([expect.stringContaining('gets status 404')]);
+    expect(model.reasons[0]).not.toMatch(/share|TOKEN/);
+  });
+
   it("keeps a pool's only server enabled, and does not take its broken release as the next baseline", async () => {
     const model = await PoolModel.start('web/a');
     const broken = { minInService: 0, command: (server: ModelBackend): void => void (server.status = 404) };

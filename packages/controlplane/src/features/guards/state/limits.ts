@@ -12,7 +12,7 @@ export const ACCEPTED_MAX_COUNT = 50;
 export const BASELINE_MAX_COUNT = 2_000;
 /** A stopped shift keeps the counts of this many failing series. */
 export const FAILURES_MAX_COUNT = 50;
-/** The rule is applied to this many series at a time, the worst ones. */
+/** To bound its CPU time, each evaluation of a guard tests only this many error series: those furthest above their limits. */
 export const JUDGED_SERIES_MAX_COUNT = 20;
 /** The responses of the busiest sites of a change are compared by group, unless more routes than this share their requests. */
 export const COMPARED_SITES_MAX_COUNT = 16;

@@ -58,3 +58,10 @@ it('proves only the routes whose pools a probe has reached since the change', ()
   expect(judge({ passed }, shifting)).toBe('nothing');
   expect(judge({ passed: outcome(REVISION, { pool: 'next' }) }, shifting)).toBe('web/a');
 });
+
+it('names no path, because the evidence becomes the stored reason of a shift', () => {
+  const probes = [{ label: 'GET shop.test/secret', passed: outcome(9), failure: failure(REVISION) }];
+  const row = { revision: REVISION, stepRevision: REVISION, shift: null };
+  const { harm } = probeEvidence({ scope: OWN, row }, [{ name: 'shop', routes: ['web/a'], probes }], () => null);
+  expect(harm).toMatchObject([{ text: expect.not.stringContaining('secret') }]);
+});

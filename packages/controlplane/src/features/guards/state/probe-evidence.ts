@@ -58,13 +58,13 @@ export function probeEvidence(
       ({ failure }) => failure === null || !isProbeAccepted(failure.latest, row.shift?.accept ?? []),
     );
     for (const probe of probes) {
-      const { label, passed, failure } = probe;
+      const { passed, failure } = probe;
       if (failure === null || !affects(scope, app, probe)) continue;
       const { first, latest, forMs, count } = failure;
       const isNew = passed !== null && first.revision >= row.revision;
       const isOwn = isNew && !affects(laterScope(first.revision), app, probe);
       const past = isNew ? 'it passed before' : 'it was not seen to pass just before the change';
-      const text = `the probe ${label} of app ${app.name} fails: ${latest.detail}; ${past}`;
+      const text = `a probe of app ${app.name} fails: ${latest.detail}; ${past}`;
       const hasLasted = forMs >= FAILING_MS && count >= FAILURES_MIN_COUNT;
       (isOwn && hasLasted ? harm : failing).push({ kind: 'errors', text });
       isPending ||= isOwn;

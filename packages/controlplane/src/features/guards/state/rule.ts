@@ -13,7 +13,7 @@ const GROUP = 'series';
 
 export interface Observed {
   readonly before: Counts;
-  /** Replaces the share of errors that any change may have. */
+  /** The share of bad requests, from 0 to 1, that is tolerated even if there were none before. The default is 2 %. */
   readonly floor?: number | undefined;
 }
 
