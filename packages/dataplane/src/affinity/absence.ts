@@ -5,12 +5,12 @@
 import { isHealthy } from '@flotilla/shared';
 import type { Backend, Pool } from '../routing/table.ts';
 
+/** If all backends seem to be away together for less than this, they have failed one after the other. */
+const OUTAGE_MIN_MS = 2_000;
 /**
- * After an outage of all backends, sessions wait for theirs for this multiple of the outage's duration. Servers that
- * reboot return many seconds apart, whereas a short overlap of two failures is no reason to expect a return.
+ * After an outage of all backends, sessions wait for theirs for this long, because servers that reboot return many seconds
+ * apart. A backend that had failed this long before the others is not waited for.
  */
-const RETURN_RATIO = 2;
-/** The limit of that wait. A backend that had failed this long before the others is not waited for. */
 const RETURN_MAX_MS = 30_000;
 
 export interface Moment {
@@ -57,9 +57,8 @@ function outageAround(pool: Pool, backend: Backend, sinceMs: number, moment: Mom
     firstReturnMs = Math.min(firstReturnMs, returnMs);
   }
   if (firstReturnMs > nowMs) return 'ongoing';
-  if (lastFailureMs - sinceMs > RETURN_MAX_MS) return 'none';
-  const holdMs = Math.min(RETURN_RATIO * (firstReturnMs - lastFailureMs), RETURN_MAX_MS);
-  return nowMs - firstReturnMs < holdMs ? 'ending' : 'none';
+  if (lastFailureMs - sinceMs > RETURN_MAX_MS || firstReturnMs - lastFailureMs < OUTAGE_MIN_MS) return 'none';
+  return nowMs - firstReturnMs < RETURN_MAX_MS ? 'ending' : 'none';
 }
 
 /** Joins the periods that the verdict and the refusals show if they overlap. Otherwise the later one counts. */

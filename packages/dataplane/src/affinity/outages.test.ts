@@ -161,10 +161,10 @@ describe.each(KINDS)('a session by $type over $protocol', (kind) => {
     expect(await site.visit()).toBe('home');
   });
 
-  test('keeps its server if that returns 20 s after the first one from a reboot of 12 s', async () => {
+  test('keeps its server if that returns 20 s after the first one from an outage of 3 s', async () => {
     const site = await startSite(kind);
-    site.set({ home: down(32_000), peer: back(32_000, 20_000) });
-    expect(await site.visitWaiting(() => site.set({ home: back(32_000, 0), peer: back(32_000, 20_000) }))).toBe('home');
+    site.set({ home: down(23_000), peer: back(23_000, 20_000) });
+    expect(await site.visitWaiting(() => site.set({ home: back(23_000, 0), peer: back(23_000, 20_000) }))).toBe('home');
   });
 
   test('moves to a server that serves with failing checks in a pool that fails open', async () => {
