@@ -106,7 +106,12 @@ const REAL_REQUESTS = [
   ),
   trafficRule('ignores an avoided server', 'step', without(', ...findAvoided(traffic, inspection)'), 'stays avoided'),
   worseRule('rejects renamed images', 'worse', never("result === 'borrowed'"), 'has renamed its images'),
-  worseRule('rejects a release for a bot', 'worse', ['? worst : null', '? null : null'], 'all the errors of a bot'),
+  worseRule(
+    'rejects a release for a bot',
+    'worse',
+    ['leftOut = leftOutOf(suspect)', 'leftOut = null'],
+    'all the errors of a bot',
+  ),
   worseRule('ignores what the old servers share', 'worse', ['[meanwhile, ...peers]', 'peers'], 'both releases begin'),
   rule(
     'takes the servers of an earlier --only as the baseline',

@@ -30,6 +30,8 @@ const OPERATORS = new Set([
   'post /v1/cache/purge',
   ...['put /v1/apps/{name}/maintenance', 'delete /v1/apps/{name}/maintenance'],
   // An operator can run `flotilla deploy`, which keeps these records.
+  'post /v1/apps/{name}/probes',
+  'post /v1/pools/{pool}/backends/{name}/app-probes',
   'post /v1/deployments',
   'post /v1/deployments/{id}/end',
   'post /v1/pools/{name}/releases/forget',
