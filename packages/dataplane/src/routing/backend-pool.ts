@@ -68,11 +68,8 @@ export class BackendPool implements Pool {
     if (backend === undefined) return;
     forgetIfEnabled(backend, state);
     backend.runtime.setState(state);
-    // Otherwise the sessions of a backend that has just come up would go to a backup until its suspicion ends.
-    if (lastDown !== undefined && verdict === 'up' && backend.spec.verdict === 'down') {
-      backend.runtime.suspectUntilMs = 0;
-      backend.runtime.refusals.connected(this.#inputs.nowMs());
-    }
+    if (lastDown !== undefined && verdict === 'up' && backend.spec.verdict === 'down')
+      backend.runtime.noteReturn(this.#inputs.nowMs());
     const isOverridden = this.#overridden?.has(id) === true;
     if (isOverridden) this.#overridden?.set(id, verdict);
     backend.spec = {

@@ -233,6 +233,11 @@ class SharedRuntime implements BackendRuntime {
     this.record.reset();
   }
 
+  noteReturn(nowMs: number): void {
+    this.#suspectUntilMs = 0;
+    this.refusals.connected(nowMs);
+  }
+
   get isIdle(): boolean {
     return this.#openCount === 0;
   }

@@ -222,6 +222,8 @@ export interface BackendRuntime {
   countError(hadSucceeded: boolean): void;
   /** Ends the suspicion, the penalty and the consecutive errors, so that planned downtime has no lasting effect. */
   forgetFailures(): void;
+  /** Ends the suspicion of a backend that has passed its checks again, so that its sessions do not go to a backup. */
+  noteReturn(nowMs: number): void;
 }
 
 export interface RemovedListener {

@@ -24,7 +24,8 @@ export const OTHER_WRITES = [
   // A guard undoes only a change that has passed the gate, and a provider has only its own resources.
   /^POST \/v1\/guards\/\{revision\}\/(abort|confirm)$/,
   /^DELETE \/v1\/providers\/\{name\}$/,
-  /^POST \/v1\/pools\/\{pool\}\/backends\/\{name\}\/probe$/,
+  /^POST \/v1\/pools\/\{pool\}\/backends\/\{name\}\/(probe|app-probes)$/,
+  /^POST \/v1\/apps\/\{name\}\/probes$/,
   // The records of deployments change no route, and a plan changes nothing at all.
   /^POST \/v1\/(deployments\b.*|pools\/\{name\}\/releases\/forget|shifts\/plan)$/,
   /^PATCH \/v1\/pools\/\{pool\}\/backends\/\{name\}\/release$/,

@@ -18,7 +18,14 @@ const errorsIn = (row: readonly number[], isStream = false): number[] =>
 
 test('adds the details to the signals of a guard', () => {
   const row = joinDetails(report)['web/a']!;
-  expect(outcomesOf(row)).toEqual({ requests: 50, clientErrors: 5, redirects: 2, shifted: 9, shiftedErrors: 3 });
+  expect(outcomesOf(row)).toEqual({
+    requests: 50,
+    clientErrors: 5,
+    redirects: 2,
+    shifted: 9,
+    shiftedErrors: 3,
+    untested: 50,
+  });
   expect(errorsIn(row)).toEqual([5, 5, 6, 7]);
   expect(errorsIn(row, true)[0]).toBe(5);
 });

@@ -57,7 +57,7 @@ const LISTS: Readonly<Record<string, string>> = {
   eab: 'keyId secret',
 
   'filter basic-auth': `${FILTER} users realm userHeader keepAuthorization`,
-  'filter cache': `${FILTER} lifetimeMs staleIfErrorMs ignoreCookies trustBackend`,
+  'filter cache': `${FILTER} lifetimeMs staleIfErrorMs ignoreCookies ignoreQuery trustBackend`,
   'filter client-certificate': `${FILTER} ca optional directlyIssued subjectRegex errorUrl verifyHeader subjectHeader issuerHeader certificateHeader`,
   'filter compress': `${FILTER} encodings contentTypes minBytes gzipLevel brotliLevel zstdLevel`,
   'filter concurrency-limit': `${FILTER} name requests scope`,
