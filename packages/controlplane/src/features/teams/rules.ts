@@ -99,7 +99,7 @@ export const RULES: { readonly [E in Endpoint]?: Rule<ApiResponse<E>> } = {
 
   'GET /v1/deployments': { query: 'pool current', check: check.poolInQuery, show: view.ofPools },
   'POST /v1/deployments': { ...all, body: 'pool pools lock refusedShift', check: check.deploymentStart },
-  'POST /v1/deployments/:id/end': { ...all, body: 'status reason', check: check.deployment },
+  'POST /v1/deployments/:id/end': { ...all, body: 'status reason servedPaths', check: check.deployment },
   'GET /v1/pools/:name/releases': ofPool,
   'POST /v1/pools/:name/releases/forget': ofPool,
   'PATCH /v1/pools/:pool/backends/:name/release': {
@@ -111,7 +111,7 @@ export const RULES: { readonly [E in Endpoint]?: Rule<ApiResponse<E>> } = {
   'POST /v1/pools/:pool/backends/:name/probe': { ...ofPool, body: 'path host scheme timeoutMs follow' },
   // The route itself leaves out the probes of other apps.
   'POST /v1/pools/:pool/backends/:name/app-probes': { ...ofPool, body: 'replaces' },
-  'GET /v1/pools/:name/outcomes': ofPool,
+  'GET /v1/pools/:name/outcomes': { ...ofPool, query: 'after' },
   'GET /v1/leases': { show: view.only(({ name }: { name: string }, { own }) => check.isOwnLock(own, name)) },
   'POST /v1/leases/:name': { ...ofLock, body: 'holder ttlMs' },
   'PUT /v1/leases/:name': { ...ofLock, body: 'token' },

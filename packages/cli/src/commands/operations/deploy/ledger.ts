@@ -85,8 +85,8 @@ export class Ledger {
     const { servedPaths: _servedPaths, ...plain } = outcome;
     const send = (body: Outcome) =>
       this.#client.call('POST /v1/deployments/:id/end', { params: { id: this.#id ?? 0 }, body, ...FAILOVER });
-    // A node of 0.9.0 rejects `servedPaths`.
-    if ((await send(outcome).catch(nullOn('BAD_REQUEST'))) === null) await send(plain);
+    // A node of 0.9.0 rejects `servedPaths`, and forbids it to a team.
+    if ((await send(outcome).catch(nullOn('BAD_REQUEST', 'FORBIDDEN'))) === null) await send(plain);
     await this.#markers.end(outcome, deployed);
   }
 

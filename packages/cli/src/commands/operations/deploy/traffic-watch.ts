@@ -101,9 +101,9 @@ export class TrafficWatch {
     const readPool = async ([name, traffic]: [string, PoolTraffic]): Promise<void> => {
       const call = { params: { name }, ...FAILOVER };
       const read = (query: { after?: string }) => client.get('GET /v1/pools/:name/outcomes', { ...call, query });
-      // A node of 0.9.0 rejects `after`.
+      // A node of 0.9.0 rejects `after`, and forbids it to a team.
       const reading = read({ after: traffic.cursor })
-        .catch(nullOn('BAD_REQUEST'))
+        .catch(nullOn('BAD_REQUEST', 'FORBIDDEN'))
         .then((outcomes) => outcomes ?? read({}));
       const [outcomes, { backends }] = await Promise.all([unlessGone(reading), current]);
       const missing = outcomes?.nodes.filter(({ error }) => error !== null) ?? [];
