@@ -1,6 +1,6 @@
 /** Lets a node run the check of a backend, or load a page from it. */
 import type { BackendProbe, PoolConfig, ProbeOutcome } from '@flotilla/shared';
-import { type ApiClient, ApiError } from '../client/index.ts';
+import { type ApiClient, ApiError, OldNodeError } from '../client/index.ts';
 import { FAILOVER } from '../limits.ts';
 import { GRADES, type Page, type PageResult, resultOf } from './pages.ts';
 
@@ -52,7 +52,7 @@ export class Prober {
       return (await this.#client.call('POST /v1/pools/:pool/backends/:name/app-probes', call)).body.items;
     } catch (error) {
       // The backend is gone, or the node is too old for any app to have probes.
-      if (error instanceof ApiError && REFUSALS.has(error.code)) return [];
+      if (error instanceof OldNodeError || (error instanceof ApiError && REFUSALS.has(error.code))) return [];
       throw error;
     }
   }
