@@ -172,7 +172,7 @@ it('takes out all servers with a rejected release, and reports it as a problem u
   expect(new Set((await problems()).map(({ next }) => next))).toEqual(new Set(['flotilla deploy shop --status']));
   const status = await run('deploy shop --status');
   expect(status).toMatchObject(printed('rejected release: s1, s2\nprevious release: s3, s4'));
-  expect(status.stdout).toMatch(/^rejected: .*app\.js/m);
+  expect(status.stdout).toMatch(/^rejected: GET … .* its file … gets status 404/m);
   expect((await run('undrain shop/s1')).stderr).toContain('a deployment has rejected the release of shop/s1');
 
   expect(await run('deploy shop --forget -- true')).toMatchObject({ code: 64 });
