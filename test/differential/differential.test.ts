@@ -9,7 +9,7 @@ import { REPOSITORY } from '../harness/process.ts';
 import { SeededRandom } from '../harness/random.ts';
 import { hasRelease, releasedCode, RELEASES } from '../harness/released-code.ts';
 import { type Case, Cases } from './cases.ts';
-import { isForgedCertificate, withoutFixes } from './fixes.ts';
+import { hasEmptyHost, isForgedCertificate, withoutFixes } from './fixes.ts';
 import { releasedHpack, TABLE_SIZES } from './hpack.ts';
 import { ProxyUnderTest, type Received, type Setup } from './proxy.ts';
 import { isRepaired } from './repaired.ts';
@@ -100,7 +100,7 @@ describe.skipIf(!hasRelease(commit))('the proxy compared with release 0.4.0', ()
         for (const proxy of proxies) proxy.use(setup);
         for (const end = count + CASES_PER_CONNECTION_COUNT; count < end; count++) {
           const item = cases.next();
-          if (isRepaired(item) || isForgedCertificate(item, setup)) continue;
+          if (isRepaired(item) || isForgedCertificate(item, setup) || hasEmptyHost(item, setup)) continue;
           describeCase = () => `case ${count} of seed ${TEST_SEED}: ${caseText(item, setup)}\n`;
           const results = await Promise.all(proxies.map((proxy) => proxy.run(item)));
           // After a timeout, the next test uses the nodes.

@@ -95,3 +95,7 @@ export function withoutFixes(received: Received, item: Case, setup: Setup): Rece
  */
 export const isForgedCertificate = ({ requests }: Case, { isTrusted }: Setup): boolean =>
   isTrusted && /x-forwarded-client-cert/i.test(JSON.stringify(requests));
+
+/** Release 0.4.0 forwarded an HTTP/2 request whose only host is empty. `http2/malformed.test.ts` tests that it is refused. */
+export const hasEmptyHost = ({ requests }: Case, { client }: Setup): boolean =>
+  client === 2 && requests.some((each) => valueOf(each, ':authority') === undefined && valueOf(each, 'host') === '');
