@@ -104,7 +104,7 @@ function wrongContent({ spec, ...intent }: Intent, { path, expected, response }:
 
 const replacesError = ({ headers }: Response): boolean => String(headers['cache-status']).includes('stale-if-error');
 
-/** These hold in an outage too. */
+/** Checks the rules for cached pages, which apply during an outage too. */
 function wrongFromCache({ edition }: Intent, { path, response }: Exchange): string | null {
   const { page, status, headers } = response;
   if (page === null || path.startsWith('/assets/') || status === 404) return null;

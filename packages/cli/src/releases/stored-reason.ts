@@ -2,7 +2,7 @@
 const REASON_MAX_CHARS = 500;
 
 /**
- * Shortens a text, and removes every word that could be a path or query. A URL keeps its origin. The names of backends, as
+ * Shortens a reason, and removes every word that could be a path or query. A URL keeps its origin. The names of backends, as
  * `pool/id`, remain for the given pools.
  */
 export function storedReason(text: string, pools: readonly string[]): string {

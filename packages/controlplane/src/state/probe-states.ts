@@ -15,7 +15,7 @@ export interface ProbeFailure {
 export interface ProbeState {
   /** Names it without any part of its path that could be a token, such as `GET shop.example.com/orders/*`. */
   readonly label: string;
-  /** Its latest pass, if this leader has seen one. */
+  /** The latest successful run of the probe, if this leader has seen one. */
   readonly passed: ProbeOutcome | null;
   /** Null unless its latest result is a failure. */
   readonly failure: ProbeFailure | null;

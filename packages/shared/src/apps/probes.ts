@@ -22,7 +22,7 @@ export const ProbesSchema = sparse(
         Type.Integer({ minimum: 200, maximum: 599, description: 'The expected status. Redirects are not followed.' }),
         PROBE_DEFAULT_STATUS,
       ),
-      text: Type.Optional(text('A text that the first 256 KiB of the body must contain.')),
+      text: Type.Optional(text('A string that the first 256 KiB of the body must contain.')),
     }),
     {
       maxItems: PROBES_MAX_COUNT,

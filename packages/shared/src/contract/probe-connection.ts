@@ -26,7 +26,7 @@ export interface ProbeConnection {
   readonly destination: ProbeDestination | null;
 }
 
-/** What has become of the request. A text is empty if there was no such thing. */
+/** What has become of the request. A string field is empty if it does not apply. */
 export interface ProbeReport {
   /** The ID of the app's route that has got it. */
   readonly route: string;

@@ -150,7 +150,7 @@ function narrowest(findings: readonly Finding[]): Finding[] {
 }
 
 /**
- * Returns a text such as `POST /cart: 9 of 9 requests to b1 failed; the previous release had 0 of 31`. Without `showsPath`,
+ * Returns a message such as `POST /cart: 9 of 9 requests to b1 failed; the previous release had 0 of 31`. Without `showsPath`,
  * it names only the method, as texts in the replicated log and in notifications must.
  */
 export function describeFinding(finding: Finding, { target, previous, showsPath }: Wording): string {

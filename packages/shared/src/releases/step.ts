@@ -33,7 +33,7 @@ export interface Regression {
   readonly strength: Strength;
   /** How long a step waits for it to pass. */
   readonly waitMs: number;
-  /** It keeps a release from being called proven. A single 4xx does not. */
+  /** Whether a finding keeps a release from being called proven. A single 4xx does not. */
   readonly isDoubt: boolean;
   /** It rests on several independent bad responses. */
   readonly isRepeated?: boolean;

@@ -247,8 +247,8 @@ export class GeneratedSite {
   #visit(): SiteRequest {
     let rest = this.random() * 100;
     const [kind = 'home'] = Object.entries(VISITS).find(([, weight]) => (rest -= weight) < 0) ?? [];
-    const [stranger, member] = [this.#stranger(), this.#members.length > 0 ? this.#pick(this.#members) : null];
-    const get = (path: string, visitor = stranger): SiteRequest => ({ visitor, method: 'GET', path });
+    const [guest, member] = [this.#guest(), this.#members.length > 0 ? this.#pick(this.#members) : null];
+    const get = (path: string, visitor = guest): SiteRequest => ({ visitor, method: 'GET', path });
     if (kind === 'article') return get(`/${this.#word()}-${this.#word()}/`);
     if (kind === 'promo' || kind === 'pricing') return get(`/${kind}`);
     if (kind === 'guest') return get('/account');
@@ -261,7 +261,7 @@ export class GeneratedSite {
 
   /** A new member takes the place of one who leaves. */
   #join(at: number): SiteRequest {
-    const visitor = { ...this.#stranger(), session: 'none' };
+    const visitor = { ...this.#guest(), session: 'none' };
     this.#members[at] = visitor;
     return { visitor, method: 'POST', path: '/login' };
   }
@@ -287,7 +287,7 @@ export class GeneratedSite {
     }));
   }
 
-  #stranger(): Visitor {
+  #guest(): Visitor {
     return { client: 1 + Math.floor(this.random() * (BOT.client - 1)), session: null, pin: null };
   }
 

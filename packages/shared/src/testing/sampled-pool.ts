@@ -66,7 +66,7 @@ export class SampledPool {
     }
   }
 
-  /** Like `watch`, but returns a text such as `continue after 2 s` or `errors /cart a after 20 s`. */
+  /** Like `watch`, but returns a summary such as `continue after 2 s` or `errors /cart a after 20 s`. */
   describeWatch(id: string, load: (tick: number) => Load, options: WatchOptions = {}): string {
     const startMs = this.nowMs;
     const [found] = this.watch([id], load, options);

@@ -15,7 +15,7 @@ import type { Exchange } from '../exchange.ts';
 import { routeEdits } from '../headers/route-edits.ts';
 
 const CLIENT_PARAMETERS = /\b(for|by)=("[^"]*"|[^;,]*)/gi;
-/** A browser also sends these to the other pools of a site, which cannot verify them. No application uses their names. */
+/** Matches the default affinity cookies by their form, because browsers also send them to pools that cannot verify them. */
 const DEFAULT_AFFINITY_COOKIE = /^FLOTILLA(_[^=]+)?=[a-z0-9-]+\.[a-z0-9]+\.[\w-]{22}$/;
 const LISTED_NAME = /^accept(-encoding|-language|-charset)?$/;
 
